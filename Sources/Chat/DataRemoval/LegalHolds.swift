@@ -33,6 +33,16 @@ package struct LegalHolds: Sendable {
             for partition in [PartitionID.keys, .audit] + commands.node.map.shared {
                 _ = try await commands.perform(.fenceDeletions(FenceDeletions()), in: partition)
             }
+            _ = try await commands.reading.latestOfShared()
+            for partition in commands.node.accountPartitions
+            where !commands.node.map.isShared(partition) {
+                do {
+                    _ = try await commands.perform(.fenceDeletions(FenceDeletions()), in: partition)
+                } catch let error as MatrixError where error == .unreachable {
+                    // A region that is cut off submits no deletions. See `MediaRemoval.removeFiles`.
+                    continue
+                }
+            }
         }
     }
 

@@ -77,6 +77,13 @@ package struct MediaRemoval: Sendable {
             }
             let free = ids.filter { held[ByteString($0)] == nil }
             guard !free.isEmpty else { return }
+            // A new hold cannot fence a region that was cut off during the search for references.
+            if !commands.node.map.isShared(partition),
+                try await !Set(commands.reading.legalHolds().holds.map(\.name))
+                    .isSubset(of: holds.holds.map(\.name))
+            {
+                throw MatrixError.changedMeanwhile
+            }
             let command = RemoveMedia(userID: user, mediaIDs: free, checkedAt: index)
             _ = try await commands.perform(.removeMedia(command), in: partition)
             count = free.count

@@ -33,7 +33,9 @@ extension Gateway {
             else { return hashed }
             // A creation that is certain to fail must not bind the name.
             try await checkNotReserved(user)
-            _ = try await reading.latest(in: home)
+            guard (try? await reading.latest(in: home)) != nil else {
+                throw MatrixError.unreachable
+            }
             let command = AssignAccountHome(AccountHome(of: user, in: home))
             _ = try await AuditScope.recording(nil) {
                 try await commands.perform(.assignAccountHome(command), in: hashed)

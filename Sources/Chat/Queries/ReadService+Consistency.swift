@@ -29,6 +29,11 @@ extension ReadService {
     /// Waits until the local roles and groups are recent enough for a local read.
     package func refreshControl() async throws { _ = try await latest(in: [.control], .local(nil)) }
 
+    /// Returns false if this node has lost contact with the region that stores an account.
+    package func isReachable(_ user: UserID) -> Bool {
+        !isUnreachable(partition(of: user))
+    }
+
     /// Records a completed write, so that the user's later local reads contain it. Call it before
     /// the response is sent.
     ///

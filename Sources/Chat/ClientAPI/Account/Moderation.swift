@@ -167,7 +167,7 @@ extension AccountCall {
                 throw MatrixError.invalidParam("The user ID does not belong to this server.")
             }
             let account = try await base.with(.confirmedIfReachable).account(user)
-            let subject = try await RoleDirectory(gateway).holder(user, .confirmedIfReachable)
+            let subject = try await RoleDirectory(gateway).holder(user)
             let isOwnRead = user == actor.userID && action == .readUsers
             guard allowsRoles || isOwnRead || !subject.role.isPrivileged else {
                 throw PermissionDenied(

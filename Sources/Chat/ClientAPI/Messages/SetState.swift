@@ -1,4 +1,5 @@
 import Accounts
+import Commands
 import Credentials
 import GatewayCore
 import HTTPService
@@ -173,7 +174,7 @@ extension Call {
         }
         guard target != user else { return nil }
         guard !isExternal else { throw MatrixError.refusedToExternal }
-        guard let account = try await gateway.account(target) else {
+        guard let account = try await gateway.account(target, .confirmedIfReachable) else {
             if membership == .invite {
                 throw MatrixError.notFound("User not found on this server")
             }

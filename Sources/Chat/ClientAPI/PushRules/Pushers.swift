@@ -55,7 +55,8 @@ extension Endpoint {
         // Remove other users' pushers with this key, so that a device that changes hands receives
         // only its new user's notifications.
         if try body.flag("append") != true {
-            let owners = try await call.gateway.reading.latestOfShared().owners(of: id)
+            let owners = try await call.gateway.reading.latestOfAccounts(.confirmedIfReachable)
+                .owners(of: id)
             for owner in owners where owner != call.user { try await call.set(id, [], of: owner) }
         }
         try await call.set(id, content, of: call.user)

@@ -1,3 +1,4 @@
+import Commands
 import Configuration
 import GatewayCore
 import Homeserver
@@ -44,7 +45,8 @@ extension Call {
     /// may change names. Without a name, clients show the user ID.
     func checkDisplayName(in content: JSONView, of target: UserID) async throws {
         guard !may(\.changeNames), let name = try content.text("displayname"),
-            try await gateway.account(target)?.member().displayName != name
+            try await gateway.account(target, .confirmedIfReachable)?.member().displayName
+                != name
         else { return }
         try require(\.changeNames, to: "change display names")
     }

@@ -56,7 +56,9 @@ extension Call {
         else { return }
         let view = try await locally { try await $0.latestOfAll() }
         for member in try room.currentMembers() where try room.membership(of: member) == .join {
-            guard let account = try view.account(member), !account.isDeactivated else { continue }
+            guard let account = try view.account(member), !account.isDeactivated,
+                gateway.reading.isReachable(member)
+            else { continue }
             try await copySettings(of: account, from: old, to: new)
         }
     }

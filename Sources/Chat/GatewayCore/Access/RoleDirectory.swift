@@ -29,14 +29,12 @@ package struct RoleDirectory: Sendable {
     package func takePromotions() -> [UserID: Role] { roles.takePromotions() }
 
     /// Returns a user's current role and account status, including changes made on other nodes.
-    package func holder(
-        _ user: UserID,
-        _ consistency: ReadConsistency = .linearizable
-    ) async throws -> RoleHolder {
+    /// The status of an unreachable account is the last known one.
+    package func holder(_ user: UserID) async throws -> RoleHolder {
         // The role row must be read before the account, because `keepingAnOwner` relies on that
         // order.
         let row = try await commands.reading.latestAccess().roleRow(of: user)
-        return holder(user, row, try await commands.account(user, consistency))
+        return holder(user, row, try await commands.account(user, .confirmedIfReachable))
     }
 
     /// Like `holder`, but reads the local replicas, which may be out of date.
@@ -82,10 +80,10 @@ package struct RoleDirectory: Sendable {
     /// deactivated.
     package func holders(where isWanted: @Sendable (Role) -> Bool) async throws -> [RoleHolder] {
         _ = try await commands.reading.latestAccess()
-        _ = try await commands.reading.latestOfShared()
+        _ = try await commands.reading.latestOfAccounts()
         var found: [RoleHolder] = []
         for user in roles.users(where: isWanted) {
-            found.append(try await holder(user, .confirmedIfReachable))
+            found.append(try await holder(user))
         }
         return found.filter {
             isWanted($0.role) && $0.restriction != .deactivated && $0.restriction != .missing
@@ -115,14 +113,15 @@ package struct RoleDirectory: Sendable {
     /// The time for which an owner counts as leaving. It is longer than any command is retried.
     private static let leavingMilliseconds: UInt64 = 10 * 60 * 1_000
 
-    /// Returns one other owner who is neither locked nor about to be locked. Returns an empty array
-    /// if none is needed because `holder` is not an owner or is already deactivated.
+    /// Returns one other owner who is reachable, and neither locked nor about to be locked. Returns
+    /// an empty array if none is needed because `holder` is not an owner or is deactivated.
     ///
     /// - Throws: `MatrixError.lastOwner` if `holder` is the last owner.
     package func remainingOwners(of holder: RoleHolder) async throws -> [RoleHolder] {
         guard holder.role == .owner else { return [] }
         let otherOwner = try await holders { $0 == .owner }.first {
             $0.userID != holder.userID && $0.restriction == nil
+                && commands.reading.isReachable($0.userID)
                 && $0.row.departingUntil <= commands.time
         }
         if let otherOwner { return [otherOwner] }
@@ -181,7 +180,7 @@ package struct RoleDirectory: Sendable {
     ) async throws {
         var announced: RoleHolder?
         try await commands.retryingOnConflict {
-            let leavingOwner = try await holder(user, .confirmedIfReachable)
+            let leavingOwner = try await holder(user)
             guard leavingOwner.role == .owner else { return }
             var row = leavingOwner.row
             row.departingUntil = commands.time.adding(milliseconds: Self.leavingMilliseconds)

@@ -91,7 +91,7 @@ extension Gateway {
     package func storesAccounts(_ partition: PartitionID) -> Bool {
         if node.map.isShared(partition) { return true }
         // This node may not have applied the partition's first account yet.
-        return (1...node.map.count).contains(Int(partition.raw))
+        return node.map.isData(partition)
             && (node.topology().regions.count > 1 || node.accountPartitions.contains(partition))
     }
 

@@ -24,15 +24,6 @@ extension MatrixError {
             + "network has been repaired."
     )
 
-    /// The node is cut off from the partition that must store a write. An earlier attempt of the
-    /// write may have taken effect.
-    package static let unreachable = MatrixError(
-        .unknown,
-        "This server node cannot reach the region that stores this data. Try again later.",
-        status: 503,
-        fields: [JSONValue.Member("retry_after_ms", 5_000)]
-    )
-
     package static let wrongPassword = MatrixError.forbidden("Invalid username or password")
 
     /// The account is locked. This is a soft logout, so the device keeps its session and keys.

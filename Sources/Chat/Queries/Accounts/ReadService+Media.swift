@@ -30,7 +30,7 @@ extension ReadService {
         _ id: MediaID,
         _ consistency: ReadConsistency = .confirmedIfReachable
     ) async throws -> MediaRow? {
-        guard map.isShared(id.partition) else { return nil }
+        guard map.isData(id.partition) else { return nil }
         let newest = try await latest(in: [id.partition], consistency)
         return try mappingErrors { try newest.reader(id.partition).media(id.text) }
     }
@@ -55,7 +55,7 @@ extension ReadService {
 
     /// Returns the IDs of the files that have the same abbreviation as `first`.
     package func mediaIDs(abbreviatedLike first: MediaID) async throws -> [MediaID] {
-        guard map.isShared(first.partition) else { return [] }
+        guard map.isData(first.partition) else { return [] }
         let newest = try await latest(in: first.partition)
         return try mappingErrors {
             try newest.reader(first.partition).mediaIDs(abbreviatedLike: first)

@@ -28,7 +28,9 @@ extension ReadView {
 
     /// Returns the users who have a stored baseline.
     package func usersWithBaseline() throws -> [UserID] {
-        try served.filter(service.map.isShared).flatMap { try reader($0).usersWithBaseline() }
+        try served.filter(store.accountPartitions.contains).flatMap {
+            try reader($0).usersWithBaseline()
+        }
     }
 }
 

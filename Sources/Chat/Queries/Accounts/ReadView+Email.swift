@@ -7,7 +7,9 @@ import Projections
 extension ReadView {
     /// Returns the waiting and failed emails of all partitions that are in service.
     package func queuedEmails() throws -> [QueuedEmail] {
-        try served.filter(store.map.isShared).flatMap { try reader($0).queuedEmails() }
+        try served.filter(store.accountPartitions.contains).flatMap {
+            try reader($0).queuedEmails()
+        }
     }
 
     /// Decrypts a waiting email. Returns nil if it has been removed or its user is deactivated.

@@ -38,7 +38,7 @@ extension ReadService {
     /// Returns whether the local replicas have an external account, or could have one in a
     /// partition that is out of service. Deactivated accounts do not count.
     package func mayHaveExternalAccounts() throws -> Bool {
-        try view().store.withheld.contains(where: map.isShared)
+        try view().store.withheld.contains(where: accountPartitions.contains)
             || caches.users.users(self).values.contains(where: \.isExternal)
     }
 }

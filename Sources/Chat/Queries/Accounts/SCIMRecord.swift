@@ -35,7 +35,7 @@ extension ReadView {
     /// service, because its users must not appear to be deleted.
     package func scimUsers() throws -> [UserID] {
         var found: [UserID] = []
-        for partition in store.map.shared {
+        for partition in store.accountPartitions {
             let rows = reader(partition)
             try rows.rows(rows.keys.scimUsers) { key, row in
                 if row.state == .present, let user = key.last(as: UserID.self) {

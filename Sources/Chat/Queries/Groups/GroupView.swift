@@ -73,7 +73,7 @@ package struct GroupView: Sendable {
     /// Throws if a partition is out of service, because its accounts must not count as gone.
     func users(where isWanted: (UserID, AccountRow) -> Bool) throws -> [UserID] {
         var found: [UserID] = []
-        for partition in view.store.map.shared {
+        for partition in view.store.accountPartitions {
             try view.reader(partition).accounts { user, account in
                 if isWanted(user, account) { found.append(user) }
                 return true
@@ -129,10 +129,10 @@ package struct GroupView: Sendable {
 }
 
 extension ReadService {
-    /// Returns a view that contains all acknowledged changes of groups and accounts.
+    /// Returns a view that contains all acknowledged changes of groups and of reachable accounts.
     package func latestGroups() async throws -> GroupView {
-        let shared = view().served.filter(map.isShared)
-        return GroupView(view: try await latest(in: Set(shared + [.control]), .linearizable))
+        _ = try await latest(in: PartitionID.control)
+        return GroupView(view: try await latestOfAccounts())
     }
 
     /// Returns a view in which only the control partition is current.

@@ -20,6 +20,19 @@ extension Node {
     /// The partitions that store accounts and their files.
     package var accountPartitions: [PartitionID] { directory.partitions }
 
+    /// Waits until this node has all committed writes to accounts and their files, apart from those
+    /// of unreachable regions.
+    ///
+    /// - Returns: False if a region was unreachable. A missing row then proves nothing.
+    @discardableResult
+    package func readBarrierOfAccounts() async throws -> Bool {
+        try await readBarrier(map.shared)
+        let regional = Set(accountPartitions).subtracting(map.shared)
+        let reachable = regional.subtracting(unreachablePartitions)
+        try await readBarrier(reachable.sorted())
+        return reachable == regional
+    }
+
     /// The release that this node runs.
     package var release: Release { settings.release }
 

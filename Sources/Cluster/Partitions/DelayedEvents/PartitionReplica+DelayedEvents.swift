@@ -10,7 +10,7 @@ extension PartitionReplica {
         _ reading: ClockReading,
         into output: inout SchedulerOutput
     ) throws -> Bool {
-        guard isReady, (1...decider.map.count).contains(Int(id.raw)) else { return false }
+        guard isReady, decider.map.isData(id) else { return false }
         if delayTimers == nil {
             // The timers follow the applied entries from now on, so the rows must be complete.
             guard visible == applied else { return false }

@@ -45,6 +45,15 @@ package struct MatrixError: Error, Hashable, Sendable {
 }
 
 extension MatrixError {
+    /// The node is cut off from the partition that must store a write. An earlier attempt of the
+    /// write may have taken effect.
+    package static let unreachable = MatrixError(
+        .unknown,
+        "This server node cannot reach the region that stores this data. Try again later.",
+        status: 503,
+        fields: [JSONValue.Member("retry_after_ms", 5_000)]
+    )
+
     package static func forbidden(_ message: String) -> MatrixError {
         MatrixError(.forbidden, message)
     }

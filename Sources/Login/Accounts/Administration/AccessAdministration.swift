@@ -131,7 +131,7 @@ extension AccountAdministration {
     /// Returns the invitations that have neither expired nor been used, ordered by user ID.
     package func invitations() async throws -> [(userID: UserID, row: InvitationRow)] {
         let all = try await gateway.reading.latestAccess().invitations()
-        let (view, now) = (try await gateway.reading.latestOfShared(), gateway.time)
+        let (view, now) = (try await gateway.reading.latestOfAccounts(), gateway.time)
         return try all.filter { try $0.row.expiresAt > now && view.account($0.userID) == nil }
     }
 

@@ -249,7 +249,7 @@ package struct AccountAdministration: Sendable {
 
     /// Returns all accounts, ordered by user ID.
     package func list() async throws -> [AccountView] {
-        try await gateway.reading.latestOfShared().accounts()
+        try await gateway.reading.latestOfAccounts().accounts()
     }
 
     /// Parses a localpart, whose case does not matter, or an exact user ID on this server.

@@ -45,7 +45,7 @@ package final class EmailDigest: @unchecked Sendable {
     }
 
     private func check(_ run: JobRun) throws {
-        let partitions = leadership.partitions.filter(gateway.node.map.isShared)
+        let partitions = leadership.partitions.filter(gateway.node.accountPartitions.contains)
         guard !partitions.isEmpty, Mailer(accounts).isAvailable,
             configuration.server.emailDigest != .disabled, gateway.settings.oauth != nil
         else { return }

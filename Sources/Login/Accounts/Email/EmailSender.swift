@@ -69,7 +69,12 @@ package final class EmailSender: Sendable {
 
     private func step(_ run: JobRun) throws {
         let (start, led, time) = (MonotonicTime.now, leadership.partitions, gateway.time)
-        let queue = led.isEmpty ? [] : try gateway.reading.localView().queuedEmails()
+        let queue =
+            led.isEmpty
+            ? []
+            : try gateway.reading.localView().queuedEmails().filter {
+                gateway.reading.isReachable($0.id.userID)
+            }
         let (error, isIdle) = state.withLock { state in
             state.schedule.update(queue, isPrimary: led.contains(.control), at: time)
             return (state.error.take(), state.schedule.isIdle)

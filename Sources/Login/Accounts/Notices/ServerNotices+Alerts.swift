@@ -22,7 +22,8 @@ extension ServerNotices {
         var recipients: [AccountView] = []
         for name in names {
             guard let userID = UserID("@\(name):\(settings.serverName)"),
-                let account = try await commands.account(userID), !account.isDeactivated
+                let account = try await commands.account(userID, .confirmedIfReachable),
+                !account.isDeactivated
             else { continue }
             recipients.append(account)
         }
@@ -36,7 +37,7 @@ extension ServerNotices {
         let sender = try await noticesUser(named: "Server notices")
         let userIDs = recipients.map(\.userID)
         try await inNoticeRoom(of: sender.userID) { roomID in
-            for recipient in recipients {
+            for recipient in recipients where commands.reading.isReachable(recipient.userID) {
                 try await ensureJoined(roomID, for: recipient, by: sender, heading)
             }
             for member in try await noticeRoom(roomID)?.currentMembers() ?? []

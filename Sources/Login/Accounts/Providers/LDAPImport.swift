@@ -49,7 +49,8 @@ package struct LDAPImport: Sendable {
         var names: [String] = []
         for user in listing.users where linked[ByteString(user.subject)] == nil {
             if let former = try await accounts.owner(of: ExternalIdentity(user)),
-                try await gateway.account(former)?.isDeactivated == true
+                try await gateway.account(former, .confirmedIfReachable)?.isDeactivated
+                    == true
             {
                 continue
             }
@@ -76,6 +77,12 @@ package struct LDAPImport: Sendable {
 
     private func update(_ existing: AccountView?, from user: ExternalUser) async throws {
         let identity = ExternalIdentity(user)
+        // A later sync updates the accounts of an unreachable region.
+        let owner =
+            if let existing { existing.userID as UserID? } else {
+                try await accounts.owner(of: identity)
+            }
+        if let owner, !gateway.reading.isReachable(owner) { return }
         try await skippingRefusal {
             var account = existing
             if account == nil {
@@ -166,7 +173,7 @@ package struct LDAPImport: Sendable {
 /// other changes. Every other error is thrown.
 private func skippingRefusal(_ body: () async throws -> Void) async throws {
     do { try await body() } catch let error as MatrixError {
-        guard error.isLastingRefusal else { throw error }
+        guard error.isLastingRefusal || error == .unreachable else { throw error }
     } catch {
         guard error is ExternalIdentityError || error is PermissionDenied else { throw error }
     }

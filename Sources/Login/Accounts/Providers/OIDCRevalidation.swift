@@ -117,7 +117,9 @@ extension AccountService {
             return false
         }
         for owner in try await RoleDirectory(gateway).holders(where: { $0 == .owner })
-        where owner.userID != account.userID && owner.restriction == nil {
+        where owner.userID != account.userID && owner.restriction == nil
+            && gateway.reading.isReachable(owner.userID)
+        {
             if try await gateway.account(owner.userID)?.hasPassword == true { return false }
         }
         return true

@@ -81,12 +81,14 @@ package struct GroupRoles: Sendable {
             return
         }
         try await commands.retryingOnConflict {
-            let holder = try await roles.holder(user, .confirmedIfReachable)
+            let holder = try await roles.holder(user)
             var row = holder.row
             let isFree = holder.role == .user && (row.role == nil || !row.provider.isEmpty)
             guard isFree || row.provider == provider else { return }
             var role = name.flatMap { Role(name: $0) } ?? .user
-            if role.isPrivileged, try await commands.account(user)?.kind.isExternal == true {
+            if role.isPrivileged,
+                try await commands.account(user, .confirmedIfReachable)?.kind.isExternal == true
+            {
                 role = .user
             }
             // A provisioner who set the account's password or linked it would otherwise gain the
@@ -126,7 +128,8 @@ extension AccountAdministration {
         for holder in holders
         where holder.row.provider == ExternalIdentity.directory && !held.contains(holder.userID) {
             // `ldapMembers` reports an unreadable account, which must not stop the sync.
-            guard let factors = try? await find(holder.userID.raw).factors() else { continue }
+            let account = try? await gateway.account(holder.userID, .confirmedIfReachable)
+            guard let factors = try? account?.factors() else { continue }
             let known = factors.identities.filter(\.isLDAP)
             let role = try await directory.role(of: known.map(\.subject))
             try await GroupRoles(gateway).syncGroupRole(

@@ -327,7 +327,9 @@ extension RoleAdministration {
             if let problem = independenceProblem(between: approver, and: requester, sole: sole) {
                 return problem
             }
-            let createdAt = try await gateway.account(holder.userID)?.createdAt ?? .distantFuture
+            let createdAt =
+                try await gateway.account(holder.userID, .confirmedIfReachable)?.createdAt
+                ?? .distantFuture
             guard max(createdAt, holder.row.provisionedAt) > row.requestedAt else { return nil }
             return "you received your role or credentials after the request, so the requester must "
                 + "cancel it and make a new one"

@@ -30,10 +30,7 @@ package struct RoleAdministration: Sendable {
     ///
     /// - Parameter name: A localpart or a full user ID.
     package func holder(named name: String) async throws -> RoleHolder {
-        try await RoleDirectory(gateway).holder(
-            AccountAdministration(accounts).userID(name),
-            .confirmedIfReachable
-        )
+        try await RoleDirectory(gateway).holder(AccountAdministration(accounts).userID(name))
     }
 
     /// Checks an action against the permission table.

@@ -24,7 +24,11 @@ package struct ServiceTokenVerifier: Sendable {
     /// Returns the state of a token, including changes that were made on other nodes.
     package func state(of token: ServiceTokenRow) async throws -> ServiceTokenState {
         let creator = try await roles.holder(token.creator)
-        return try state(of: token, creator, await commands.account(token.creator))
+        return try state(
+            of: token,
+            creator,
+            await commands.account(token.creator, .confirmedIfReachable)
+        )
     }
 
     /// Returns the evidence for an alert if there are SCIM tokens, but none will work in two weeks.

@@ -20,7 +20,7 @@ extension RoleAdministration {
 
     /// Like `localAdministrators`, but includes the changes that were made on other nodes.
     func latestAdministrators() async throws -> [ProvisioningChain] {
-        _ = try await gateway.reading.latestOfShared()
+        _ = try await gateway.reading.latestOfAccounts()
         _ = try await gateway.reading.latestAccess()
         return try localAdministrators()
     }

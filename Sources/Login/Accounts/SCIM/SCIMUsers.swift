@@ -285,7 +285,7 @@ struct SCIMUsers: SCIMWriter {
     }
 
     private func setActive(_ isActive: Bool, _ user: UserID) async throws {
-        let role = try await RoleDirectory(gateway).holder(user, .confirmedIfReachable).role
+        let role = try await RoleDirectory(gateway).holder(user).role
         // A former administrator who knows the token must not regain the role.
         let isLocked =
             try await gateway.account(user, .confirmedIfReachable)?.locks.contains(.bySCIM) == true

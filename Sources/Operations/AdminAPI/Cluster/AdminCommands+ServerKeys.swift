@@ -137,9 +137,9 @@ extension AdminCommands {
         }
         for deletion in deletions { _ = try submit(deletion, to: .control) }
         try waiting { [gateway] in
-            for account in try await gateway.reading.latestOfShared().accounts() {
+            for account in try await gateway.reading.latestOfAccounts().accounts() {
                 let ended = try account.factors().appPasswords.filter { $0.createdAt <= now }
-                guard !ended.isEmpty else { continue }
+                guard !ended.isEmpty, gateway.reading.isReachable(account.userID) else { continue }
                 let changes = ended.map { FactorChange.discardAppPassword($0.mac) }
                 _ = try await gateway.perform(
                     .changeFactors(ChangeFactors(of: account.userID, changes)),

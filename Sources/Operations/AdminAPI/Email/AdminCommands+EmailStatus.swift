@@ -10,7 +10,7 @@ extension AdminCommands {
     /// Returns the length of the email queue and the messages that have failed.
     func emailStatus() throws(AdminFailure) -> EmailStatusResponse {
         let queue = try waiting { [gateway] in
-            try await gateway.reading.latestOfShared().queuedEmails()
+            try await gateway.reading.latestOfAccounts().queuedEmails()
         }
         let times = queue.filter(\.isWaiting).map { Int64($0.header.queuedAt.milliseconds) }
         let failures = queue.filter { !$0.isWaiting || $0.progress.replyCode != nil }.map { email in

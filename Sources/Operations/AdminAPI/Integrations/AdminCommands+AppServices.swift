@@ -35,7 +35,7 @@ extension AdminCommands {
                 owner: owner
             )
             // A user may have registered between the review and the reservation of the namespace.
-            let view = try await gateway.reading.latestOfShared()
+            let view = try await gateway.reading.latestOfAccounts()
             let latecomer = try view.anyUser {
                 registration.users.isExclusive($0) && (try? view.account($0))?.isBridged != true
             }
@@ -153,7 +153,7 @@ extension AdminCommands {
                     + "the registration. Choose another prefix in the bridge's configuration."
             )
         }
-        let view = try await gateway.reading.latestOfShared()
+        let view = try await gateway.reading.latestOfAccounts()
         var adopts = false
         func adopt(from user: UserID?) -> Bool {
             guard service != nil, let user, (try? view.account(user))?.isBridged == true,

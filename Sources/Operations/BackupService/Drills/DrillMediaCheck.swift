@@ -33,7 +33,7 @@ struct DrillMediaCheck {
         if found.missing.count > manifest.files.waiting {
             // This node may not have applied recent deletions yet. Files belong to accounts.
             let node = source.node
-            try blocking { try await node.readBarrier(node.map.shared) }
+            _ = try blocking { try await node.readBarrierOfAccounts() }
             found = try compareListing()
         }
         var wrong = found.missing.count > manifest.files.waiting ? found.missing : []

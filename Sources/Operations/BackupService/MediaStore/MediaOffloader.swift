@@ -78,7 +78,7 @@ final class MediaOffloader {
             }
         }
         waitsForBackup = false
-        for partition in node.map.shared {
+        for partition in node.accountPartitions {
             try attempt { try purge(partition, run) }
             if row.phase == .active { try attempt { try offload(partition, run) } }
         }

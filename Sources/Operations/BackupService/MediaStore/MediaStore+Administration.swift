@@ -63,7 +63,7 @@ extension MediaStore {
                 target: target,
                 cacheBytes: Self.defaultCacheBytes
             )
-            for partition in node.map.shared {
+            for partition in node.accountPartitions {
                 let rows = node.view().reader(partition)
                 let history = try rows.counter(rows.keys.outboxFloor)
                 row.cursors[partition] = .init(history: history, purged: node.applied(partition))
@@ -184,7 +184,7 @@ extension MediaStore {
         var sizes = try ParallelTransfers.map(Array(shards), width: 4, bucket.objects)
             .reduce(into: [Digest: Int]()) { $0.merge($1, uniquingKeysWith: max) }
         try bucket.checkMarker()
-        try awaitCommitted()
+        let knowsAllFiles = try awaitCommitted()
         var (listed, damaged) = ([StoredBlob](), [StoredBlob]())
         try node.forEachFile(covering: state) { file in
             guard shards.contains(file.blob.withUnsafeBytes { $0[0] }) else { return }
@@ -192,6 +192,6 @@ extension MediaStore {
             guard state?.isOffloaded(file) == true else { return }
             if size == file.bytes { listed.append(file) } else { damaged.append(file) }
         }
-        return (listed, damaged, Array(sizes.keys))
+        return (listed, damaged, knowsAllFiles ? Array(sizes.keys) : [])
     }
 }

@@ -149,8 +149,14 @@ package final class MediaStore: OffloadedBlobs, @unchecked Sendable {
     }
 
     /// Waits until the local replicas have the current row and reference every committed file.
-    func awaitCommitted() throws {
-        try blocking { [node] in try await node.readBarrier([.control] + node.map.shared) }
+    ///
+    /// - Returns: False if the newest files of an unreachable region may be unknown.
+    @discardableResult
+    func awaitCommitted() throws -> Bool {
+        try blocking { [node] in
+            try await node.readBarrier([.control])
+            return try await node.readBarrierOfAccounts()
+        }
     }
 
     // MARK: Reports

@@ -69,7 +69,7 @@ extension ClusterView {
         }
         let up = cluster.nodes.map(\.id).filter { cluster.isUp($0) }
         let view = node.storedView()
-        let hasFiles = node.map.shared.contains { partition in
+        let hasFiles = node.accountPartitions.contains { partition in
             (try? view.reader(partition).allMediaUsage().isEmpty) != true
         }
         guard hasFiles else { return Dictionary(uniqueKeysWithValues: up.map { ($0, 0) }) }

@@ -21,8 +21,8 @@ import Synchronization
 /// A service that ensures that this node has exactly the uploaded files that the state store
 /// references, apart from those in the media store.
 ///
-/// Files belong to accounts, so only the shared partitions reference them. An upload is durable on
-/// a majority of those partitions' voters, so it survives the same failures as a message there.
+/// Files belong to accounts, so only the partitions of accounts reference them. An upload is durable
+/// on a majority of its partition's voters, so it survives the same failures as a message there.
 ///
 /// `@unchecked Sendable`: mutable state is either behind a lock or accessed only on the queue.
 package final class BlobReplicator: @unchecked Sendable {
@@ -154,11 +154,11 @@ package final class BlobReplicator: @unchecked Sendable {
     /// Counts the files referenced before this call, and those still missing. Passes nil to `done`
     /// if this node cannot determine the counts.
     package func count(_ done: @escaping @Sendable (BlobInventory.Count?) -> Void) {
-        node.readBarrier(node.map.shared) { [self] barrierError in
-            guard barrierError == nil else { return done(nil) }
+        Task { [self] in
+            guard (try? await node.readBarrierOfAccounts()) != nil else { return done(nil) }
             queue.async { [self] in
                 let isKnown = processAll()
-                let named = try? node.map.shared.reduce(0 as UInt64) { sum, partition in
+                let named = try? node.accountPartitions.reduce(0 as UInt64) { sum, partition in
                     try node.view().reader(partition).allMediaUsage()
                         .reduce(sum) { $0 + $1.row.files }
                 }
@@ -285,7 +285,7 @@ package final class BlobReplicator: @unchecked Sendable {
 
     private func processCommitted() throws {
         guard !isStopped.load(ordering: .relaxed) else { throw CancellationError() }
-        try blocking { [node] in try await node.readBarrier(node.map.shared) }
+        _ = try blocking { [node] in try await node.readBarrierOfAccounts() }
         guard queue.sync(execute: processAll) else {
             throw BlobError(.system, "cannot read the list of uploaded files")
         }
@@ -298,6 +298,7 @@ package final class BlobReplicator: @unchecked Sendable {
     /// messages would otherwise have no majority for the duration of the download.
     private func reportFiles(_ run: JobRun) {
         guard !isStopped.load(ordering: .relaxed) else { return }
+        // An unreachable region must not block promotions. `UploadFence` protects its files.
         let isCurrent = node.map.shared.allSatisfy {
             node.lagMilliseconds($0) < Self.lagMillisecondsMax
         }
@@ -326,7 +327,7 @@ package final class BlobReplicator: @unchecked Sendable {
     }
 
     /// Processes the new blob changes of all partitions and returns whether it reached the end.
-    private func processAll() -> Bool { node.map.shared.reduce(true) { process($1) && $0 } }
+    private func processAll() -> Bool { node.accountPartitions.reduce(true) { process($1) && $0 } }
 
     /// Processes a partition's new blob changes and returns whether it reached the end.
     @discardableResult
@@ -372,7 +373,7 @@ package final class BlobReplicator: @unchecked Sendable {
     private func followStore(_ run: JobRun) throws {
         let isCurrent = knowsCursors
         let state = try node.mediaStoreState()
-        for partition in node.map.shared
+        for partition in node.accountPartitions
         where state?.end(of: partition) ?? .zero != offloaded[partition] ?? .zero {
             process(partition)
         }
@@ -456,7 +457,7 @@ package final class BlobReplicator: @unchecked Sendable {
     }
 
     private func updateUsage() throws {
-        let sum = try node.map.shared.reduce(0 as UInt64) { sum, partition in
+        let sum = try node.accountPartitions.reduce(0 as UInt64) { sum, partition in
             try node.view().reader(partition).allMediaUsage().reduce(sum) { $0 + $1.row.bytes }
         }
         usage.bytes.store(sum, ordering: .relaxed)
@@ -466,7 +467,7 @@ package final class BlobReplicator: @unchecked Sendable {
     private func removeExpired(_ run: JobRun) {
         guard let commands = commands.withLock({ $0 }) else { return }
         let led = node.partitions().filter(\.isLeader).map(\.partition)
-            .filter(node.map.isShared)
+            .filter(node.accountPartitions.contains)
         guard !led.isEmpty else { return }
         // Finding the avatars reads all rooms, so it is done once. If it fails, no age limit
         // applies, but the media of erased users is still deleted.
@@ -509,8 +510,8 @@ package final class BlobReplicator: @unchecked Sendable {
         // A lagging or rebuilt replica references too few files, and would treat the rest as
         // orphans.
         let node = node
-        try commands.waiting { try await node.readBarrier(node.map.shared) }
-        for partition in node.map.shared {
+        guard try commands.waiting({ try await node.readBarrierOfAccounts() }) else { return }
+        for partition in node.accountPartitions {
             try node.readBlobChanges(of: partition) { notes, _ in
                 for note in notes where note.size != nil { orphans.remove(note.blob) }
                 return !isStopped.load(ordering: .relaxed)

@@ -12,7 +12,7 @@ package struct MediaStoreState: Sendable {
     package let row: MediaStoreRow
     /// The applied index of the control partition.
     package let index: LogIndex
-    /// The valid cursor of each shared partition that is in service.
+    /// The valid cursor of each partition with accounts that is in service.
     package fileprivate(set) var cursors: [PartitionID: MediaStoreRow.Cursor] = [:]
 
     /// Returns the index up to which the store has a partition's files.
@@ -41,7 +41,7 @@ extension RocksNode {
             return nil
         }
         var state = MediaStoreState(row: row, index: try control.applied?.index ?? .zero)
-        for partition in only.map({ [$0] }) ?? map.shared {
+        for partition in only.map({ [$0] }) ?? accountPartitions {
             let rows = view.reader(partition)
             guard let history = try? rows.counter(rows.keys.outboxFloor) else { continue }
             state.cursors[partition] = row.cursor(of: partition, history: history)
@@ -56,7 +56,7 @@ extension RocksNode {
         covering state: MediaStoreState? = nil,
         _ body: (StoredBlob) -> Void
     ) throws {
-        for partition in map.shared {
+        for partition in accountPartitions {
             // With a single view, a rebuild of the replica cannot end the list early.
             let rows = view().reader(partition)
             let cursor = state?.row.cursor(
@@ -78,7 +78,7 @@ extension RocksNode {
 
     /// Returns true unless the local replica shows that a file was purged or never added.
     package func references(_ file: StoredBlob) throws -> Bool {
-        guard map.isShared(file.partition), file.index > .zero else { return false }
+        guard map.isData(file.partition), file.index > .zero else { return false }
         let rows = view().reader(file.partition)
         guard try rows.applied?.index ?? .zero >= file.index else { return true }
         return try rows.blobChanges(after: LogIndex(file.index.raw - 1), limit: 1)

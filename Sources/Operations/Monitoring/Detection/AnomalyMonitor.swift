@@ -171,7 +171,7 @@ package final class AnomalyMonitor: @unchecked Sendable {
         for command in batch { unsaved[command.userID] = nil }
         commands.run("baselines") { [commands, isStoringBaselines, writeFailure] in
             await withDiscardingTaskGroup { group in
-                for command in batch {
+                for command in batch where commands.reading.isReachable(command.userID) {
                     let partition = commands.node.partition(of: command.userID)
                     group.addTask {
                         do {

@@ -56,6 +56,11 @@ package struct PartitionMap: Sendable, Equatable {
     /// The partitions that store the rooms and accounts of regions. Empty if `count` is 1.
     package var reserved: [PartitionID] { Array(all.dropFirst(sharedCount)) }
 
+    /// Returns whether `partition` is a data partition.
+    package func isData(_ partition: PartitionID) -> Bool {
+        (1...count).contains(Int(partition.raw))
+    }
+
     /// Returns whether `partition` is one of the `shared` partitions.
     package func isShared(_ partition: PartitionID) -> Bool {
         (1...sharedCount).contains(Int(partition.raw))
