@@ -20,6 +20,7 @@ SEEDS_IN_CI = 5
 REGION_OPTIONS = ("--regions", "--minutes", 0.4)
 REGION_SEEDS_IN_CI = 4
 REGION_SEEDS_PER_TEST = 100
+ACCOUNT_OPTIONS = ("--regional-accounts", "--minutes", 0.4)
 #: Only the test build can run with upgrades, so the full tier uses that build too.
 UPGRADE_OPTIONS = ("--upgrades", "--minutes", 0.5)
 UPGRADE_SEEDS_PER_TEST = 50
@@ -29,6 +30,7 @@ CONVERSATION_OPTIONS = ("--conversations", "--minutes", 0.5)
 #: The options for the planted bugs in code that only some kinds of cluster run.
 BUG_OPTIONS = {
     "own-write-ignored": REGION_OPTIONS,
+    "home-ignored": ACCOUNT_OPTIONS,
     "damage-truncated": ("--nodes", 3, "--no-members", "--minutes", 0.5),
     "discard-not-stored": ("--nodes", 3, "--no-members", "--minutes", 0.5),
     "installation-not-stored": ("--nodes", 3),
@@ -87,6 +89,20 @@ def test_simulated_clusters_keep_all_invariants(offset, seeds):
 def test_simulated_regions_keep_all_invariants(offset, seeds):
     first = int(os.environ.get("WARBLER_SEED", 1)) + offset
     run = _simulate("--seed", first, "--seeds", seeds, *REGION_OPTIONS)
+    assert run.returncode == 0, _tail(run, 60)
+
+
+@pytest.mark.timeout(900)
+@pytest.mark.parametrize(
+    ("offset", "seeds"),
+    [
+        pytest.param(0, 2, marks=pytest.mark.ci),
+        *((2 + n * REGION_SEEDS_PER_TEST, REGION_SEEDS_PER_TEST) for n in range(20)),
+    ],
+)
+def test_simulated_regional_accounts_keep_all_invariants(offset, seeds):
+    first = int(os.environ.get("WARBLER_SEED", 1)) + offset
+    run = _simulate("--seed", first, "--seeds", seeds, *ACCOUNT_OPTIONS)
     assert run.returncode == 0, _tail(run, 60)
 
 

@@ -50,6 +50,8 @@ package enum PlantedBug: String, CaseIterable, Sendable {
     case majorityFinalizes = "majority-finalizes"
     /// The rows of a Raft snapshot with an older layout are loaded without conversion.
     case snapshotNotConverted = "snapshot-not-converted"
+    /// A hash partition creates an account although the name is bound to a region.
+    case homeIgnored = "home-ignored"
     /// An impaired leader does not count followers as possible successors, so it never hands over.
     case slowLeaderStays = "slow-leader-stays"
     /// The cached receipts that all members of a room receive include the private ones.

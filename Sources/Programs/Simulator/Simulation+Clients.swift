@@ -19,7 +19,7 @@ extension Simulation {
             guard !population.clients[number].isDone else { return }
             population.beginLast(number, at: now)
         } else {
-            guard try findKey(of: number) else {
+            guard placeAccount(of: population.clients[number]), try findKey(of: number) else {
                 events.add(.client(number), at: now + population.retryDelay())
                 return
             }

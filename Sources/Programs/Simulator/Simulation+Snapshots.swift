@@ -17,6 +17,7 @@ extension Simulation {
             try retention.observe(entry)
             try delayed.observe(entry, at: now)
             try delivery.observe(entry)
+            try observeAccounts(in: entry, of: slots.partitions[slot])
             try media.observe(entry, in: slots.partitions[slot])
             if options.managesGroups { try groups.checker.observe(entry) }
             try observer.levels.observe(committed: entry, nodes)

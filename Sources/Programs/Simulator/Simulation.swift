@@ -58,6 +58,8 @@ package final class Simulation {
         case groups
         /// Files are uploaded, purged and offloaded, and the media store changes.
         case mediaStore
+        /// Nodes compete for user names.
+        case accounts
         /// A user types, reads or writes, and the long polls of the readers are checked.
         case conversations
         indirect case upgrade(UpgradeStep)
@@ -93,6 +95,7 @@ package final class Simulation {
     var delivery: DeliveryCursorHistory
     var groups: GroupWorkload
     var media: MediaStoreHistory
+    var accounts: AccountHistory
     var conversations: ConversationWorkload
     /// The observer of all writes to all disks.
     let observer: LogEntryObserver
@@ -152,6 +155,7 @@ package final class Simulation {
         delayed = DelayedEventHistory(RandomStreams(options.seed, .delayedEvents))
         delivery = DeliveryCursorHistory(RandomStreams(options.seed, .delivery))
         media = MediaStoreHistory(RandomStreams(options.seed, .mediaStore))
+        accounts = AccountHistory(random: RandomStreams(options.seed, .regions, 30))
         let usual = FaultPlan.draw(
             options.faults,
             until: faultPhaseEnd,
@@ -165,6 +169,12 @@ package final class Simulation {
             RandomStreams(options.seed, .members)
         )
         var planned = usual + changes
+        if options.hasRegionalAccounts {
+            let random = RandomStreams(options.seed, .regions, 31)
+            planned.append(
+                FaultPlan.longCut(number: planned.count + 1, until: faultPhaseEnd, random)
+            )
+        }
         if options.regions?.losesRegion == true {
             let random = RandomStreams(options.seed, .regions, 1)
             planned.append(
@@ -265,6 +275,7 @@ package final class Simulation {
         if options.delaysEvents { events.add(.delayedEvents, at: Span.seconds(4)) }
         events.add(.delivery, at: Span.seconds(4))
         if options.managesGroups { events.add(.groups, at: Span.seconds(2)) }
+        if options.hasRegionalAccounts { events.add(.accounts, at: Span.seconds(3)) }
         if options.usesMediaStore { events.add(.mediaStore, at: Span.seconds(4)) }
         if options.syncs != nil { events.add(.conversations, at: Span.seconds(2)) }
         events.add(.heal, at: faultPhaseEnd)
@@ -291,6 +302,7 @@ package final class Simulation {
         try checkServerKeys()
         try checkSyncClients()
         try checkDevices()
+        try checkAccounts()
         try checkDelayedEvents()
         try delivery.checkAcknowledged()
         report.nanoseconds = trueTime.now
@@ -338,6 +350,7 @@ package final class Simulation {
         case .delivery: try advanceDeliveryCursor()
         case .groups: try runGroups()
         case .mediaStore: try runMediaStore()
+        case .accounts: try raceForAccounts()
         case .conversations: try runConversations()
         case .upgrade(let step): try run(step)
         case .sampleConnectivity: sampleConnectivity()

@@ -46,6 +46,8 @@ package struct SimulationOptions: Sendable {
     package var rotatesKeys = false
     /// Whether users upload files, which move to a media store.
     package var usesMediaStore = false
+    /// Whether accounts are stored in the regions of their clients.
+    private(set) var hasRegionalAccounts = false
     /// Whether groups drive the members of some rooms.
     package var managesGroups = false
     /// The level at the bootstrap. A run with groups raises it while their commands arrive.
@@ -144,6 +146,13 @@ package struct SimulationOptions: Sendable {
             clients.clients = nodes
             clients.roams = false
         }
+    }
+
+    /// Stores accounts in their regions, and adds a long cut. Unless the run has regions already,
+    /// most seeds get two regions that can both work alone.
+    package mutating func useRegionalAccounts() {
+        if regions == nil { useRegions(seed.isMultiple(of: 4) ? .oneInEach : .threeAndThree) }
+        hasRegionalAccounts = true
     }
 
     /// Turns the run into one with regions. The nodes and the partitions then follow the layout.

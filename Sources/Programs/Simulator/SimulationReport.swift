@@ -31,6 +31,8 @@ package struct SimulationReport: Sendable {
     package var groupRemovals = 0
     /// The number of files that reached a media store.
     package var offloadedFiles = 0
+    /// The number of accounts that were created in partitions of regions.
+    package var regionalAccounts = 0
     /// The activity of the long polls in a run with conversations.
     package var syncActivity: [SyncActivity: Int] = [:]
     package var upgradeEvents: [UpgradeEvent: Int] = [:]
@@ -79,6 +81,7 @@ package struct SimulationReport: Sendable {
         sum.deliveryCursors += other.deliveryCursors
         sum.groupRemovals += other.groupRemovals
         sum.offloadedFiles += other.offloadedFiles
+        sum.regionalAccounts += other.regionalAccounts
         sum.syncActivity.merge(other.syncActivity, uniquingKeysWith: +)
         sum.upgradeEvents.merge(other.upgradeEvents, uniquingKeysWith: +)
         sum.settledAfter = max(one.settledAfter, other.settledAfter)

@@ -61,6 +61,9 @@ struct WarblerSim: ParsableCommand {
     @Flag(help: "Upload and purge files, and check the cursors of a media store.")
     var mediaStore = false
 
+    @Flag(help: "Simulate regions that store their own accounts, with a long cut.")
+    var regionalAccounts = false
+
     @Flag(help: "Change groups and rooms, and check that the memberships follow the groups.")
     var groups = false
 
@@ -137,6 +140,13 @@ struct WarblerSim: ParsableCommand {
                 "--groups cannot be combined with --regions, --upgrades, --slow-nodes or --changed-rows"
             )
         }
+        guard
+            !regionalAccounts
+                || !(groups || upgrades || slowNodes || changedRows || conversations || nodes != nil
+                    || members != nil)
+        else {
+            throw ValidationError("--regional-accounts has the same restrictions as --regions")
+        }
         guard !mediaStore || !(groups || changedRows) else {
             throw ValidationError(
                 "--media-store cannot be combined with --groups or --changed-rows"
@@ -196,6 +206,12 @@ struct WarblerSim: ParsableCommand {
         }
         let spent = processorTime() - began
         printLine(summary(of: total, seconds: spent))
+        if regionalAccounts {
+            printLine("with regional accounts: \(total.regionalAccounts) accounts in regions")
+            guard total.regionalAccounts < 2 * Int(seeds) else { return }
+            printLine("Too little activity: a run must average at least 2 regional accounts.")
+            throw ExitCode(2)
+        }
         if mediaStore {
             printLine("with a media store: \(total.offloadedFiles) offloaded files")
             guard total.offloadedFiles < Int(seeds) else { return }
@@ -278,6 +294,7 @@ struct WarblerSim: ParsableCommand {
         if changedRows { options.useChangedRows() }
         if conversations { options.useConversations() }
         options.rotatesKeys = keyRotation
+        if regionalAccounts { options.useRegionalAccounts() }
         options.usesMediaStore = mediaStore
         options.managesGroups = groups
         if upgrades { options.useUpgrades() }
@@ -293,6 +310,7 @@ struct WarblerSim: ParsableCommand {
         if changedRows { text += " --changed-rows" }
         if groups { text += " --groups" }
         if conversations { text += " --conversations" }
+        if regionalAccounts { text += " --regional-accounts" }
         if mediaStore { text += " --media-store" }
         if keyRotation { text += " --key-rotation" }
         if let layout { text += " --layout \(layout)" }

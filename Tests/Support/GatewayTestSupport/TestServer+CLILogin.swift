@@ -28,7 +28,7 @@ extension TestUser {
         )
         _ = try await gateway.perform(
             .openCLILogin(command),
-            in: gateway.node.map.partition(of: user)
+            in: gateway.node.partition(of: user)
         )
         return TestUser(server: server, id: id, token: token)
     }

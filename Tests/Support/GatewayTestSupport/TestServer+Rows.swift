@@ -66,7 +66,7 @@ extension TestServer {
     /// Damages the stored authentication factors of a user, so that they cannot be decrypted.
     package func corruptFactors(of user: UserID) async throws {
         try await settle()
-        let key = node.view().reader(node.map.partition(of: user)).keys.factors(user).bytes
+        let key = node.view().reader(node.partition(of: user)).keys.factors(user).bytes
         guard var row = try state.get(key, in: .state) else {
             throw ClientError(message: "\(user) has no stored factors")
         }

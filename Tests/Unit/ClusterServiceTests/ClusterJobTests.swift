@@ -19,7 +19,7 @@ struct ClusterJobTests {
     func expiry(isExpired: Bool) async throws {
         try await TestServer.run { server in
             let alice = UserID(trusted: try await server.user("alice").id)
-            let partition = server.node.map.partition(of: alice)
+            let partition = server.node.partition(of: alice)
             let token = IssueLoginToken(
                 userID: alice,
                 tokenMAC: [1],

@@ -44,7 +44,7 @@ struct FileRestorerTests {
             )
             _ = try await test.commands.perform(
                 .storeMedia(upload),
-                in: test.node.map.partition(of: alice)
+                in: test.node.partition(of: alice)
             )
             let storage = DirectoryStorage(directory + "/target")
             func mount() throws {

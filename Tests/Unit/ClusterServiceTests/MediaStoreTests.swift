@@ -68,7 +68,7 @@ struct MediaStoreTests {
                 )
                 _ = try await test.commands.perform(
                     .storeMedia(upload),
-                    in: test.node.map.partition(of: alice)
+                    in: test.node.partition(of: alice)
                 )
                 let source = SnapshotSource(node: test.node, directory: test.files.directory)
                 var settings = Configuration()

@@ -204,7 +204,7 @@ struct StorageJobTests {
             )
             _ = try await test.commands.perform(
                 .storeMedia(upload),
-                in: test.node.map.partition(of: alice)
+                in: test.node.partition(of: alice)
             )
             try await test.withReplicator(peers: peers) { replicator in
                 try await body(test, replicator, replicator.start(test.commands))

@@ -11,7 +11,8 @@ struct DeactivationTests {
     /// The tables whose keys may still contain the ID of a deactivated user.
     private static let retained: Set<Table> = [
         // The name stays reserved, and other users must learn that the keys are gone.
-        .account, .userSpelling, .crossSigning, .keyUpdates, .deviceList, .deviceListLog,
+        .account, .userSpelling, .accountHome, .crossSigning, .keyUpdates, .deviceList,
+        .deviceListLog,
         .deviceListSequence,
         // These rows belong to rooms, to other users or to the audit log.
         .currentState, .stateHistory, .membership, .relationBy, .receipt, .receiptLog, .report,

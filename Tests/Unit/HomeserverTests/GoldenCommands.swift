@@ -36,6 +36,7 @@ struct GoldenCommand: Sendable, CustomStringConvertible {
     static let all: [GoldenCommand] =
         rooms + GoldenAdminAccess.commands + accounts + directory + partitions
         + GoldenDelayedEvents.commands + GoldenDelivery.commands + GoldenIntegrations.commands
+        + GoldenAccountHomes.commands
         + GoldenGroups.commands + GoldenEmail.commands
         + [GoldenAssistantUsage.command] + GoldenProposals.commands + GoldenAgentGrants.commands
         + GoldenCredentialHashes.commands

@@ -72,6 +72,7 @@ struct GoldenFact: Sendable, CustomStringConvertible {
     static let all: [GoldenFact] =
         rooms + GoldenAdminAccess.facts + accounts + directory + partitions
         + GoldenDelayedEvents.facts + GoldenDelivery.facts + GoldenIntegrations.facts
+        + GoldenAccountHomes.facts
         + GoldenGroups.facts + GoldenEmail.facts
         + [GoldenAssistantUsage.fact] + GoldenProposals.facts + [GoldenAgentGrants.fact]
         + GoldenCredentialHashes.facts

@@ -40,10 +40,14 @@ struct Leader {
     private var logTime = WallTime.zero
     private var commands: UInt64 = 0
 
-    init(seed: UInt8, of partition: PartitionID = Self.partition) throws {
+    init(
+        seed: UInt8,
+        of partition: PartitionID = Self.partition,
+        map: PartitionMap = PartitionMap(count: 1)
+    ) throws {
         self.partition = partition
         projector = Projector(space: .first(of: partition), store: store)
-        decider = Self.server(of: partition, over: store, seed: seed)
+        decider = Self.server(of: partition, in: map, over: store, seed: seed)
         try record([.keyBlockGranted(KeyBlockGranted(first: 1, count: 64))])
     }
 
@@ -61,17 +65,20 @@ struct Leader {
 
     private static func server(
         of partition: PartitionID,
+        in map: PartitionMap,
         over store: MemoryKeyValueStore,
         seed: UInt8
     ) -> Decider {
-        Decider(
+        var decider = Decider(
             partition: partition,
-            map: PartitionMap(count: 1),
+            map: map,
             server: ServerName(trusted: name),
             rows: StateReader(.first(of: partition), store),
             keys: NumberedKeys(),
             random: RandomStream(seed: [UInt8](repeating: seed, count: 32))
         )
+        decider.homes = StoredHomes(decider.rows)
+        return decider
     }
 
     var space: StorageSpace {
@@ -153,7 +160,7 @@ struct Leader {
 
     mutating func run(_ action: Command.Action) throws -> Outcome {
         let (command, context) = next(action)
-        var other = Self.server(of: partition, over: store, seed: 0)
+        var other = Self.server(of: partition, in: decider.map, over: store, seed: 0)
         other.random = decider.random
         other.limits = decider.limits
         other.featureLevel = decider.featureLevel

@@ -1,3 +1,4 @@
+import Homeserver
 import MatrixModel
 import Primitives
 import Projections
@@ -21,7 +22,7 @@ struct PartitionMapTests {
     func halves(count: Int, sharedCount: Int) {
         let map = PartitionMap(count: count)
         func partitions<ID: ByteStringRepresentable>(_: ID.Type, _ sigil: String) -> [PartitionID] {
-            Set((0..<2_000).map { map.partition(of: ID(trusted: "\(sigil)n\($0):t")) }).sorted()
+            Set((0..<2_000).map { map.hashPartition(of: ID(trusted: "\(sigil)n\($0):t")) }).sorted()
         }
         #expect(map.shared.count == sharedCount)
         #expect(map.shared + map.reserved == map.all)
@@ -38,7 +39,9 @@ struct PartitionMapTests {
         let map = PartitionMap(count: 64)
         for number in 0..<100 {
             let roomID = RoomID(trusted: "!n\(number):t")
-            #expect(map.partition(of: ByteString(roomID)) == map.partition(of: roomID))
+            #expect(
+                AccountDirectory(map).partition(of: ByteString(roomID)) == map.partition(of: roomID)
+            )
             #expect(map.partition(of: roomID.raw) == map.partition(of: roomID))
         }
     }

@@ -44,7 +44,8 @@ struct RandomFacts {
     private mutating func entry(at index: LogIndex) -> Entry {
         now = now.adding(milliseconds: UInt64(below(2_000)))
         latest = index
-        let facts = (0..<below(4)).map { _ in fact() } + [commandResult()]
+        var facts = (0..<below(4)).map { _ in fact() } + [commandResult()]
+        if index.raw.isMultiple(of: 30) { facts += GoldenAccountHomes.facts.map(\.fact) }
         let store = Fact.mediaStoreSet(MediaStoreSet(index.raw % 3 == 1 ? nil : .golden))
         let keys = Fact.deviceListReceived(DeviceListReceived(userID: "@a:t", sequence: index.raw))
         let recovery = Fact.regionRecoverySet(.init(.init(number: index.raw, region: "r")))

@@ -51,7 +51,7 @@ struct DeliveryJobTests {
             )
             try await server.settle()
             let (contents, input) = AsyncStream.makeStream(of: JSONValue.self)
-            let home = server.gateway.node.map.partition(of: bot.row.account)
+            let home = server.gateway.node.partition(of: bot.row.account)
             let service = DeliveryService(
                 server.accounts,
                 server.feed,

@@ -4,7 +4,7 @@ import IdentityProviders
 package import MatrixModel
 import Primitives
 import Projections
-package import Queries
+import Queries
 
 /// A service that looks up users' roles, updates role metadata and ensures that the server keeps an
 /// owner.

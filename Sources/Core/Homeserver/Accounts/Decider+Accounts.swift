@@ -46,7 +46,7 @@ extension Decider {
         _ context: DecisionContext,
         with additionalFacts: (inout Self, UserKey) throws -> [Fact]
     ) throws -> Decision {
-        guard try rows.account(userID) == nil, forwardingTarget(userID) == nil else {
+        guard try rows.account(userID) == nil, !isBoundElsewhere(userID) else {
             return .rejected(MatrixError(.userInUse, "User ID already taken"))
         }
         if try rows.reservedSpelling(of: userID) != nil { return .rejected(.differsOnlyByCase) }
@@ -69,6 +69,13 @@ extension Decider {
             facts.append(.accountHome(AccountHome(of: userID, in: partition)))
         }
         return .append(facts + (try additionalFacts(&self, key)), .done)
+    }
+
+    private func isBoundElsewhere(_ userID: UserID) -> Bool {
+        #if PLANTED_BUGS
+        if PlantedBug.homeIgnored.isActive { return false }
+        #endif
+        return forwardingTarget(userID) != nil
     }
 
     /// Returns the key that an invitation email has reserved for a user, or else allocates a key.

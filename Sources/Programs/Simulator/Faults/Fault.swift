@@ -154,6 +154,19 @@ struct FaultPlan: Sendable {
         }
     }
 
+    /// Draws a cut of one region that lasts for half of the fault phase.
+    static func longCut(number: Int, until end: UInt64, _ random: RandomStreams) -> Fault {
+        var random = random
+        return Fault(
+            number: number,
+            kind: .regionCut,
+            begins: random.within(end * 3 / 10...end * 9 / 20),
+            lasts: end / 2,
+            choice: random.next(),
+            seeksLeader: false
+        )
+    }
+
     /// Draws the permanent loss of a region in the second half of the fault phase.
     static func regionLoss(number: Int, until end: UInt64, _ random: RandomStreams) -> Fault {
         var random = random

@@ -54,6 +54,28 @@ struct RoomRegionTests {
         }
     }
 
+    @Test("An account belongs to its node's region, or to the region of an interrupted creation")
+    func accounts() async throws {
+        try await withRegions { alice in
+            let servers = alice.map(\.server)
+            let bound = UserID(trusted: "@bound:\(servers[0].node.serverName)")
+            #expect(try await servers[1].gateway.placeAccount(bound) == PartitionID(4))
+            for (node, name, isRegional) in [
+                (0, "eva", false), (1, "sam", true), (2, "mei", false), (0, "bound", true),
+            ] {
+                let user = try await servers[node].user(name)
+                let id = UserID(trusted: user.id)
+                for server in servers {
+                    #expect(try await server.gateway.account(id) != nil)
+                    let expected =
+                        isRegional ? PartitionID(4) : server.node.map.hashPartition(of: id)
+                    #expect(server.node.partition(of: id) == expected)
+                    _ = try await user.at(server).createRoom("{}")
+                }
+            }
+        }
+    }
+
     @Test("An upgrade through a node in another region keeps the room's region")
     func upgrade() async throws {
         try await withRegions { alice in
