@@ -17,6 +17,7 @@ package enum ErrorCode: String, Sendable, CaseIterable, CustomStringConvertible 
     case nodePartitions = "E-NODE-PARTITIONS"
     case nodeBench = "E-NODE-BENCH"
     case nodeVersion = "E-NODE-VERSION"
+    case nodeFenced = "E-NODE-FENCED"
     case nodeRemoved = "E-NODE-REMOVED"
     case nodePeers = "E-NODE-PEERS"
     case nodeTampered = "E-NODE-TAMPERED"

@@ -119,6 +119,7 @@ final class Service: Sendable {
             listeners = try listen(signals)
             try SeedBootstrap(configuration, mode, health, logger).run(reread: reread)
         }
+        try FenceMarker.checkIsAbsent(in: configuration.data.directory)
         let (frontend, admin) = try listeners ?? listen(signals)
         logSizes(of: frontend.server.settings)
         let files = try openFiles()

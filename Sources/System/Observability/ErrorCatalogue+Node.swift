@@ -96,6 +96,20 @@ extension ErrorCatalogue {
             """
         ),
         Entry(
+            .nodeFenced,
+            "The cluster has continued without this node's region",
+            exit: 78,
+            """
+            An administrator ran `warbler cluster recover --region` for this node's region. The \
+            node may have writes that the cluster has discarded, so it cannot rejoin. It keeps its \
+            data and keys.
+            """,
+            """
+            If you do not need the discarded writes, run `warbler setup --uninstall --purge`, and \
+            add the machine as a new node. See `warbler guide RecoverFromRegionLoss`.
+            """
+        ),
+        Entry(
             .nodeRemoved,
             "This node was removed from the cluster",
             exit: 78,

@@ -139,6 +139,19 @@ struct PeerLinksTests {
         }
     }
 
+    @Test("A fenced node is disconnected, and its next connection is refused as fenced")
+    func fenced() async throws {
+        let (a, b) = (try LinkedNode(1), try LinkedNode(2))
+        try await LinkedNode.with([a, b]) {
+            try await b.recorder.wait { $1.areConnected(PeerLane.allCases, to: a) }
+            var gone = b.peer
+            gone.membership = .fenced
+            a.links.setPeers([gone])
+            try await b.recorder.wait { $1.contains { $0.isFailure(.refused(.fenced)) } }
+            #expect(a.links.counters[b.id]?.isEmpty == true)
+        }
+    }
+
     @Test("A removed node is disconnected at once and may send only key destruction messages")
     func removed() async throws {
         let (a, b) = (try LinkedNode(1), try LinkedNode(2))

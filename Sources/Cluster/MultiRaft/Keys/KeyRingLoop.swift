@@ -271,7 +271,6 @@ package final class KeyRingLoop<Store: KeyValueStore>: Sendable {
         }
         let (rows, members, held) = (try node.keyErasure(), try node.keyMembers(), node.keys.ring)
         work.tracker.change(to: members)
-        let removed = try node.removedNodes()
         let former = try node.formerNodes()
         guard rows.obsoleteThrough > 0 || members.members.count > 1 || !former.isEmpty else {
             // A single node has no peers to synchronise with.
@@ -290,7 +289,7 @@ package final class KeyRingLoop<Store: KeyValueStore>: Sendable {
         work.tracker.record(held.report(rewrapEpoch: rows.epoch), of: replicaStatus.replica)
         let now = node.time.monotonic()
         // Every member contacts removed nodes, because one request is not enough.
-        requestKeyDestruction(removed.contains(node.shared.node) ? [] : removed, now, &work)
+        requestKeyDestruction(try node.nodesToErase(), now, &work)
         send(from: replicaStatus.replica, held, now, &work)
         // A member of the key partition would receive the new wrap key too.
         if replicaStatus.isLeader, former.count > rows.retired.removedNodes,

@@ -61,6 +61,14 @@ extension Node {
         try view().reader(.control).nodes().filter { $0.row.state == .removed }.map(\.id)
     }
 
+    /// Returns the removed nodes that must destroy their key rings. A fenced node keeps them,
+    /// because it may have the only copy of acknowledged writes.
+    func nodesToErase() throws -> [NodeID] {
+        let removed = try removedNodes()
+        let fenced = try view().reader(.control).regionRecovery()?.fenced ?? []
+        return removed.contains(shared.node) ? [] : removed.filter { !fenced.contains($0) }
+    }
+
     /// Returns all nodes that have been removed from the running cluster. The nodes of the cluster
     /// before a restore are excluded, because a restore creates a new wrap key.
     package func formerNodes() throws -> [NodeID] {

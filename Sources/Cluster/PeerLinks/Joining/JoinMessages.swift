@@ -104,7 +104,7 @@ package struct JoinAcceptance: Hashable, Sendable {
             writer.raw(peer.peer.key.bytes)
             writer.string(peer.peer.address?.host ?? "")
             writer.u16(peer.peer.address?.port ?? 0)
-            writer.u8(peer.peer.membership == .member ? 1 : 0)
+            writer.u8(peer.peer.membership.rawValue)
         }
         var secret = keyRing.encoded
         writer.blob(secret)
@@ -125,7 +125,7 @@ package struct JoinAcceptance: Hashable, Sendable {
                 throw .invalid("a node in the list has no public key")
             }
             let address = PeerAddress(host: try reader.string(), port: try reader.u16())
-            let membership: Peer.MembershipState = try reader.u8() == 1 ? .member : .removed
+            let membership = Peer.MembershipState(rawValue: try reader.u8()) ?? .removed
             let peer = Peer(node, key, at: address.host.isEmpty ? nil : address, membership)
             peers.append(NamedPeer(name: name, peer: peer))
         }

@@ -5,10 +5,12 @@ import Synchronization
 /// The identity, address and membership of another node.
 package struct Peer: Hashable, Sendable {
     /// The state of a peer in the cluster.
-    package enum MembershipState: Hashable, Sendable {
-        case member
+    package enum MembershipState: UInt8, CaseIterable, Sendable {
+        case member = 1
         /// A removed node, which may only receive the request to destroy its keys and confirm it.
-        case removed
+        case removed = 0
+        /// A node of a region that was recovered as lost. It may not connect, and keeps its keys.
+        case fenced = 2
     }
 
     package var node: NodeID
@@ -29,7 +31,13 @@ package struct Peer: Hashable, Sendable {
         self.membership = membership
     }
 
-    var lanes: [PeerLane] { membership == .member ? PeerLane.allCases : [.requests] }
+    var lanes: [PeerLane] {
+        switch membership {
+        case .member: PeerLane.allCases
+        case .removed: [.requests]
+        case .fenced: []
+        }
+    }
 }
 
 /// A thread-safe registry of the authorised peers and their inbound connections.
@@ -69,6 +77,7 @@ final class PeerRegistry: Sendable {
     {
         guard let peer else { return .unknownNode }
         guard peer.key == key else { return .wrongKey }
+        guard peer.membership != .fenced else { return .fenced }
         return peer.lanes.contains(lane) ? nil : .removed
     }
 

@@ -112,6 +112,8 @@ package enum Refusal: Hashable, Sendable, CustomStringConvertible {
     case wrongKey
     /// The caller was removed from the cluster.
     case removed
+    /// The caller's region was recovered as lost.
+    case fenced
 
     package var description: String {
         switch self {
@@ -121,6 +123,7 @@ package enum Refusal: Hashable, Sendable, CustomStringConvertible {
         case .otherNode: "a different node is listening at this address"
         case .unknownNode: "the peer does not list this node as a member"
         case .wrongKey: "the peer expects a different public key for this node"
+        case .fenced: "this node was fenced by the recovery of its region"
         case .removed: "this node was removed from the cluster"
         }
     }
@@ -134,6 +137,7 @@ package enum Refusal: Hashable, Sendable, CustomStringConvertible {
         case .otherNode: "the peer expected a different node at this address"
         case .unknownNode: "the peer is not a known member of this cluster"
         case .wrongKey: "the peer's public key does not match the registered key"
+        case .fenced: "the peer was fenced by the recovery of its region"
         case .removed: "the peer was removed from the cluster"
         }
     }
@@ -146,6 +150,7 @@ package enum Refusal: Hashable, Sendable, CustomStringConvertible {
         case .unknownNode: 4
         case .wrongKey: 5
         case .removed: 6
+        case .fenced: 7
         }
     }
 
@@ -170,6 +175,7 @@ package enum Refusal: Hashable, Sendable, CustomStringConvertible {
         case 4: self = .unknownNode
         case 5: self = .wrongKey
         case 6: self = .removed
+        case 7: self = .fenced
         default: return nil
         }
     }

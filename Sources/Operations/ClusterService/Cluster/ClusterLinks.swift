@@ -41,6 +41,8 @@ package final class ClusterLinks: Sendable {
         var connectionHandlers: [@Sendable (NodeID) -> Void] = []
         /// The node that was sent the confirmation that this node's keys are destroyed.
         var destructionAckRecipient: NodeID?
+        /// The peers that have refused this node as fenced.
+        var fenceReporters: Set<NodeID> = []
         /// Nodes that cannot be reached.
         var unreachable: [NodeID: Outage] = [:]
         /// The settings that each peer sent when it last connected.
@@ -414,6 +416,7 @@ package final class ClusterLinks: Sendable {
         var nodes = try Self.registeredPeers(of: node)
         // On a joining node that has not caught up, the state store is older than the file.
         guard let own = nodes.firstIndex(where: { $0.peer.node == file.own }) else { return }
+        if nodes[own].peer.membership == .fenced { exitAsFenced() }
         let listed = nodes[own].peer.address
         let here = self.own?.peer.address ?? listed
         nodes[own].peer.address = here
@@ -484,7 +487,9 @@ package final class ClusterLinks: Sendable {
 
     /// Returns all nodes that have a key in the control partition, in ID order.
     static func registeredPeers(of node: RocksNode) throws -> [NamedPeer] {
-        try node.view().reader(.control).nodes().compactMap { id, row in
+        let control = node.view().reader(.control)
+        let fenced = try control.regionRecovery()?.fenced ?? []
+        return try control.nodes().compactMap { id, row in
             guard row.state != .erased, let key = PeerKey(row.description.key) else {
                 return nil
             }
@@ -492,7 +497,7 @@ package final class ClusterLinks: Sendable {
                 id,
                 key,
                 at: PeerAddress(row.description.address),
-                row.state.isRemoved ? .removed : .member
+                fenced.contains(id) ? .fenced : row.state.isRemoved ? .removed : .member
             )
             return NamedPeer(name: row.description.name, peer: peer)
         }
@@ -510,6 +515,7 @@ package final class ClusterLinks: Sendable {
             logger.log(.notice, "peer reachable again", [.node: LogValue(peer)])
         case .failed(let peer, .liveness, let failure):
             if failure == .connectionRefused { state.withLock { $0.node }?.recordExit(of: peer) }
+            if failure == .refused(.fenced) { recordFenceReport(from: peer) }
             guard shouldReportOutage(peer) else { return }
             logger.log(
                 .warning,

@@ -69,7 +69,7 @@ package struct PeersFile: Equatable {
         var lines = [Self.title, "self \(own) \(port)"]
         for node in nodes {
             let address = node.peer.address?.description ?? "-"
-            let membership = node.peer.membership == .member ? "member" : "removed"
+            let membership = node.peer.membership
             lines.append(
                 "node \(node.peer.node) \(node.name) \(address) \(node.peer.key) \(membership)"
             )
@@ -94,7 +94,7 @@ package struct PeersFile: Equatable {
                 NodeID(number),
                 key,
                 at: PeerAddress(words[3]),
-                words[5] == "member" ? .member : .removed
+                Peer.MembershipState.allCases.first { "\($0)" == words[5] } ?? .removed
             )
             nodes.append(NamedPeer(name: words[2], peer: peer))
         }
