@@ -15,6 +15,9 @@ package struct PendingAuditEntries {
         var waiting: [(sequence: UInt64, message: [UInt8])] = []
     }
 
+    /// The sequence number with which a restore acknowledges all messages that it has settled.
+    private static let settled = UInt64.max - 1
+
     private var sources: [PartitionID: Source] = [:]
     /// The last sequence number that the audit partition received from each source.
     private var received: [PartitionID: UInt64] = [:]
@@ -51,8 +54,6 @@ package struct PendingAuditEntries {
         if entry.index > LogIndex(1), [.timelineStarted, .lossAccepted].contains(entry.kind) {
             let last = max(sources[partition]?.last ?? 0, numbersFloor(at: entry.index))
             sources[partition, default: Source()].last = last
-            // An earlier restore has already settled these messages.
-            if entry.kind == .timelineStarted { sources[partition]?.waiting = [] }
         }
         guard partition == .audit || Self.mayReferenceAuditPartition(entry.body) else { return }
         for fact in try entry.facts {
@@ -66,7 +67,8 @@ package struct PendingAuditEntries {
                 add(queued.message, numbered: (sources[partition]?.last ?? 0) + 1, of: partition)
             case .skipAcknowledgedAuditEntries(let acknowledged):
                 guard acknowledged.target == PartitionID.audit.raw else { continue }
-                let known = isConsistentCut ? acknowledged.upTo : received[partition] ?? 0
+                let isCertain = isConsistentCut || acknowledged.upTo == Self.settled
+                let known = isCertain ? acknowledged.upTo : received[partition] ?? 0
                 sources[partition]?.waiting.removeAll { $0.sequence <= known }
             }
         }
@@ -105,7 +107,7 @@ package struct PendingAuditEntries {
     /// sources continue from an earlier point with lower numbers.
     package func settlementFacts(in partition: PartitionID) throws -> [Fact] {
         guard partition == .audit else {
-            let all = OutboxAcknowledged(target: PartitionID.audit.raw, upTo: .max - 1)
+            let all = OutboxAcknowledged(target: PartitionID.audit.raw, upTo: Self.settled)
             return [.outboxAcknowledged(all)]
         }
         var facts: [Fact] = []

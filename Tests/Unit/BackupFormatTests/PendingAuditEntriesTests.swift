@@ -78,10 +78,19 @@ struct PendingAuditEntriesTests {
         var pending = PendingAuditEntries()
         try pending.take(entry(2, queued(1)), of: source)
         try pending.take(entry(3, kind: .timelineStarted), of: source)
-        try pending.take(entry(4, queued(2), queued(3)), of: source)
+        try pending.take(entry(4, pending.settlementFacts(in: source)[0]), of: source)
+        try pending.take(entry(5, queued(2), queued(3)), of: source)
         try pending.take(entry(2, received(wasDelivered ? 3 << 20 + 1 : 0)), of: .audit)
         let expected = (wasDelivered ? [] : [auditEntry(2)]) + [auditEntry(3), received(0)]
         #expect(try pending.settlementFacts(in: .audit) == expected)
+    }
+
+    @Test("Audit entries stay pending when the recovery of a region restarts their partition")
+    func regionRecovery() throws {
+        var pending = PendingAuditEntries()
+        try pending.take(entry(2, queued(1)), of: source)
+        try pending.take(entry(3, kind: .timelineStarted), of: source)
+        #expect(try pending.settlementFacts(in: .audit) == [auditEntry(1)])
     }
 
     @Test(

@@ -47,6 +47,14 @@ struct MediaStoreRowTests {
         var row = MediaStoreRow.golden
         #expect(row.cursor(of: partition, history: 4).offloaded == LogIndex(5))
         #expect(row.cursor(of: partition, history: 8) == .init(history: 8))
+        // The restart of a partition keeps the cursor of the preceding history up to the cut.
+        let restart = PartitionRestart(number: 1, cut: LogIndex(3), index: LogIndex(4), time: .zero)
+        let floor = numbersFloor(at: restart.index)
+        #expect(row.cursor(of: partition, history: floor, restarts: [restart]).offloaded == .zero)
+        var first = row
+        first.cursors[partition]?.history = restart.previousOutboxFloor
+        let carried = first.cursor(of: partition, history: floor, restarts: [restart])
+        #expect(carried.offloaded == restart.cut && carried.history == floor)
         row.phase = .deleting
         #expect(row.cursor(of: partition, history: 4).offloaded == .zero)
     }

@@ -47,6 +47,8 @@ package struct ClusterStatus: Hashable, Sendable {
         package var outgoing: [NodeID]
         /// The highest commit index that any replica has reported.
         package var committed = LogIndex.zero
+        /// The highest index that a member outside this node's region is known to have applied.
+        package var appliedInOtherRegion = LogIndex.zero
         /// The node of the last known leader, which may be down.
         package var leader: NodeID?
 
@@ -166,6 +168,11 @@ extension ReplicaScheduler {
                 heartbeats.first { $0.partition == id }?.commit
             }
             group.committed = reportedCommits.reduce(commit, max)
+            let region = topology.member(here.node)?.region
+            group.appliedInOtherRegion =
+                topology.members.filter { $0.region != region }
+                .compactMap { peerTracker.lastHeartbeats[$0.id]?.first { $0.partition == id } }
+                .filter { $0.state != .gone }.map(\.closed.index).max() ?? .zero
             group.leader = leader == .none ? nil : leader.node
             groups.append(group)
             func isCurrent(_ applied: LogIndex) -> Bool {

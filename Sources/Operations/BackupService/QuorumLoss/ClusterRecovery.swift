@@ -110,9 +110,9 @@ package struct ClusterRecovery: Sendable {
         let root = RootKey(secret: files.keyRings.root, warnings: [])
         var restored = RestoredDirectory(configuration: settings, mode: mode, root: root)
         restored.keptStore = .kept(
-            floors: node.map.all.reduce(into: [:]) { floors, partition in
+            node.map.all.reduce(into: [:]) { histories, partition in
                 let rows = node.storedView().reader(partition)
-                floors[partition] = try? rows.counter(rows.keys.outboxFloor)
+                histories[partition] = try? (rows.counter(rows.keys.outboxFloor), rows.restarts())
             }
         )
         let written = try restored.fill(from: &survivor, until: end) {
@@ -179,8 +179,9 @@ package struct ClusterRecovery: Sendable {
             return AdminFailure(
                 .clusterQuorum,
                 "\(writable) of \(status.groups.count) partitions still have a quorum and "
-                    + "accept writes, which the recovery would lose. First stop the other running "
-                    + "nodes one at a time, until no partition has a quorum. See "
+                    + "accept writes, which the recovery would lose. If a region is lost, use --region. "
+                    + "Otherwise, first stop the other running nodes one at a time, until no "
+                    + "partition has a quorum. See "
                     + "`warbler guide RecoverFromRegionLoss`."
             )
         }

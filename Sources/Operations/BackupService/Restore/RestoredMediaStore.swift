@@ -6,8 +6,9 @@ import Primitives
 enum RestoredMediaStore {
     /// The new store of a restore. Unless it is filled, the running node moves the files there.
     case new(MediaStoreRow, access: String, isFilled: Bool)
-    /// The store of the cluster that has lost its quorum, with that cluster's outbox floors.
-    case kept(floors: [PartitionID: UInt64])
+    /// The store of the cluster that has lost its quorum, with that cluster's outbox floors and
+    /// the restarts of its partitions.
+    case kept([PartitionID: (floor: UInt64, restarts: [PartitionRestart])])
 
     /// Returns the row for the new timeline, or nil if it has no store.
     ///
@@ -39,7 +40,11 @@ enum RestoredMediaStore {
             for (partition, floor) in floors {
                 // The new timeline reuses the indexes of the lost entries.
                 let end = ends[partition] ?? .zero
-                let old = row.cursor(of: partition, history: earlier[partition] ?? .max)
+                let old = row.cursor(
+                    of: partition,
+                    history: earlier[partition]?.floor ?? .max,
+                    restarts: earlier[partition]?.restarts ?? []
+                )
                 row.cursors[partition] = .init(
                     history: floor,
                     offloaded: min(old.offloaded, end),

@@ -16,12 +16,17 @@ package import RocksKeyValue
 extension SnapshotSource {
     /// Returns the timestamp of the last shipped entry of each partition.
     func clocks(
-        of ends: [PartitionID: LogIndex],
+        of manifest: BackupManifest,
         in cut: LogCut<RocksView>
     ) throws -> [PartitionID: HybridTimestamp] {
         var clocks: [PartitionID: HybridTimestamp] = [:]
-        for (partition, last) in ends {
-            clocks[partition] = try cut.knownClock(of: partition, at: last)
+        for (partition, last) in manifest.ends {
+            // Another node may have shipped more entries of a partition before it stalled.
+            let isAhead = cut.stalled.contains(partition) && last > cut.ends[partition] ?? .zero
+            clocks[partition] =
+                isAhead
+                ? manifest.writerSummary.clocks[partition]
+                : try cut.knownClock(of: partition, at: last)
         }
         return clocks
     }
@@ -35,6 +40,18 @@ extension SnapshotSource {
         else { return true }
         let latest = newest.writerSummary.clocks.values.max() ?? .zero
         guard node.isSingleNode || cut.latestClock >= latest else { return false }
+        for (partition, clock) in newest.writerSummary.clocks {
+            let (last, restarts) = (
+                newest.ends[partition] ?? .zero, try node.view().reader(partition).restarts()
+            )
+            guard restarts.contains(where: { $0.index <= last && clock.wallTime < $0.time }) else {
+                continue
+            }
+            throw CutFailure(
+                description: "the backup contains log entries that the recovery of a region has "
+                    + "discarded. " + Self.choice(until: newest)
+            )
+        }
         // Another node may have received more entries of a partition before it stalled.
         for (partition, clock) in newest.writerSummary.clocks
         where !cut.stalled.contains(partition) {

@@ -276,10 +276,14 @@ final class TargetShipper: @unchecked Sendable {
             }
             try checkIdentity(of: destination)
             let cut = try currentCut()
+            if let late = source.awaitCopiesInOtherRegions(of: cut.ends, after: newest?.ends ?? [:])
+            {
+                throw NotReady("no other region has the latest entries of partition \(late) yet")
+            }
             // Entries that follow a rotation must not be encrypted with the earlier keys.
             try checkNotStopped()
             // Verify this before replacing anything in the target.
-            if !isVerified, let newest {
+            if let newest, try !isVerified || newest.state.history != source.node.historyID() {
                 guard try source.checkProof(of: newest, in: cut) else {
                     throw closedTimestampPending()
                 }
@@ -414,7 +418,7 @@ final class TargetShipper: @unchecked Sendable {
         expire(&next, outside: shipment.window, at: shipment.now)
         if let media { next.files = try media.waiting() }
         next.check.forgetObjects(outside: next.chains)
-        next.writerSummary.clocks = try source.clocks(of: next.ends, in: shipment.cut)
+        next.writerSummary.clocks = try source.clocks(of: next, in: shipment.cut)
         try checkIdentity(of: target)
         try checkNotStopped()
         try manifests.write(next, to: target, signedBy: keys.signer)

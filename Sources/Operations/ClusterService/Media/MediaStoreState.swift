@@ -42,9 +42,7 @@ extension RocksNode {
         }
         var state = MediaStoreState(row: row, index: try control.applied?.index ?? .zero)
         for partition in only.map({ [$0] }) ?? accountPartitions {
-            let rows = view.reader(partition)
-            guard let history = try? rows.counter(rows.keys.outboxFloor) else { continue }
-            state.cursors[partition] = row.cursor(of: partition, history: history)
+            state.cursors[partition] = try? row.cursor(of: partition, in: view.reader(partition))
         }
         return state
     }
@@ -59,10 +57,7 @@ extension RocksNode {
         for partition in accountPartitions {
             // With a single view, a rebuild of the replica cannot end the list early.
             let rows = view().reader(partition)
-            let cursor = state?.row.cursor(
-                of: partition,
-                history: try rows.counter(rows.keys.outboxFloor)
-            )
+            let cursor = try state?.row.cursor(of: partition, in: rows)
             // A replica that is being rebuilt may be in an earlier history, which has no cursor.
             let end = max(cursor?.offloaded ?? .zero, state?.end(of: partition) ?? .zero)
             guard try rows.applied?.index ?? .zero >= end else {

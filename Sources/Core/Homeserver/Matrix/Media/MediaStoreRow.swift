@@ -50,11 +50,31 @@ package struct MediaStoreRow: Row {
     }
 
     /// Returns a partition's cursor, which is at the beginning if it belongs to another history.
-    package func cursor(of partition: PartitionID, history: UInt64) -> Cursor {
-        guard phase != .deleting, let cursor = cursors[partition], cursor.history == history else {
+    ///
+    /// - Parameter restarts: The partition's restarts. A cursor stays valid up to the cut of each.
+    package func cursor(
+        of partition: PartitionID,
+        history: UInt64,
+        restarts: [PartitionRestart] = []
+    ) -> Cursor {
+        guard phase != .deleting, var cursor = cursors[partition] else {
             return Cursor(history: history)
         }
-        return cursor
+        for restart in restarts where restart.previousOutboxFloor == cursor.history {
+            cursor = Cursor(
+                history: numbersFloor(at: restart.index),
+                offloaded: min(cursor.offloaded, restart.cut),
+                purged: min(cursor.purged, restart.cut)
+            )
+        }
+        return cursor.history == history ? cursor : Cursor(history: history)
+    }
+
+    /// Returns a partition's cursor in the history of the replica that `rows` reads.
+    package func cursor(of partition: PartitionID, in rows: StateReader) throws -> Cursor {
+        let history = try rows.counter(rows.keys.outboxFloor)
+        let restarts = cursors[partition]?.history == history ? [] : try rows.restarts()
+        return cursor(of: partition, history: history, restarts: restarts)
     }
 
     package func encode(into writer: inout ByteWriter) {
