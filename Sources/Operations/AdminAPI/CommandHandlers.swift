@@ -197,6 +197,7 @@ package struct CommandHandlers: Sendable {
         add(\.messagesSample) { try $0.server.sampleMessages() }
         add(\.snapshotExport) { try $0.server.exportSnapshot($1, to: $0.outputFile, $0.progress) }
         add(\.clusterAdd) { try $0.server.addNode($1) }
+        add(\.clusterRecoverRegion) { try $0.server.recoverRegion($1, $0.progress) }
         add(\.clusterDrain) { try $0.server.drainNode($1, $0.progress) }
         add(\.clusterUndrain) { try $0.server.undrainNode($1) }
         add(\.clusterStopLease) { try $0.server.takeStopLease($1) }

@@ -3,10 +3,8 @@
 import itertools
 import json
 import re
-import shlex
 import shutil
 import time
-from pathlib import Path
 
 import pytest
 
@@ -15,37 +13,11 @@ from harness.backups import backup_status, control_leader, restore, wait_for_bac
 from harness.cluster import Cluster
 from harness.defaults import FEW
 from harness.eventually import eventually
+from harness.how_to import HowTo
 from harness.matrix import Client
 from harness.messages import read_messages
 from harness.network import Network
 from harness.regions import RegionalCluster
-
-HOW_TO = Path(__file__).parents[3] / "Specs/HowTo/RecoverFromRegionLoss.md"
-
-
-class HowTo:
-    """The commands of a how-to page, which a test must take in order."""
-
-    def __init__(self, path, placeholders):
-        blocks = re.findall(r"```sh\n\s*(.*?)\n\s*```(?:\s*```text\n(.*?)```)?", path.read_text(), re.DOTALL)
-        self.steps = list(blocks)
-        self.placeholders = placeholders
-
-    def take(self, beginning):
-        """Returns the next command, which must start with `beginning`, and the output that the page shows."""
-        command, output = self.steps.pop(0)
-        assert command.startswith(beginning), f"the page continues with `{command}`"
-        return command, output
-
-    def run(self, node, beginning):
-        """Runs the next command on `node`, checks its output against the page, and returns the output."""
-        command, expected = self.take(f"warbler {beginning}")
-        words = [str(self.placeholders.get(word, word)) for word in shlex.split(command)[1:]]
-        output = node.cli(*words, timeout=180).stdout
-        for line in filter(str.strip, expected.splitlines()):
-            pattern = ".*".join(re.escape(part) for part in " ".join(line.split()).split("…"))
-            assert re.search(pattern, " ".join(output.split())), f"`{command}` did not print `{line}`:\n{output}"
-        return output
 
 
 class TwoRegions:
@@ -161,11 +133,11 @@ def test_backup_continues_without_a_region_and_catches_up_afterwards(context):
 
 @pytest.mark.timeout(600)
 @pytest.mark.parametrize("lost, surviving", [("eu", "us"), ("us", "eu")], ids=["home", "other"])
-def test_lost_region_is_recovered_by_following_the_how_to_page(context, lost, surviving):
+def test_lost_region_is_recovered_offline_by_following_the_how_to_page(context, lost, surviving):
     server = TwoRegions(context)
     cluster = server.cluster
     chosen, *others = cluster.in_region(surviving)
-    page = HowTo(HOW_TO, {"TARGET": server.target, "warbler-recovery.txt": server.key, "REGION": surviving})
+    page = HowTo("RecoverRegionOffline", {"TARGET": server.target, "warbler-recovery.txt": server.key, "REGION": surviving})
     server.send(*server.rooms)
     first_sent = server.sent[-1][2]
     server.send_until(server.rooms, lambda: _restorable_until(chosen) > first_sent + 2, "the backup is current")

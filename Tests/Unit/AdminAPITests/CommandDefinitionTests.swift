@@ -47,6 +47,7 @@ struct CommandDefinitionTests {
         #expect(try rule("user.deactivate", ["erase": true]).action == .eraseUsers)
         #expect(try rule("cluster.recover").audit == .unaudited)
         #expect(try rule("cluster.recover", ["confirm": true]).audit == .repair)
+        #expect(try rule("cluster.recover-region", ["confirm": true]).audit == .repair)
     }
 
     @Test("A command that changes an account is audited")

@@ -164,6 +164,38 @@ struct RegionalPlacementTests {
         }
     }
 
+    // MARK: Recovery of a region
+
+    @Test("A recovery needs a silent region, a control quorum and all of at least three survivors")
+    func recoveryObstacles() {
+        func obstacle(
+            _ locations: [String],
+            _ region: String,
+            voters: [UInt32] = [1, 2, 3],
+            down: [UInt32]
+        ) -> RegionRecoveryObstacle? {
+            let topology = Topology(locations, .zone)
+            return status(topology, voters: voters, down: down)
+                .obstacle(toRecoveryOf: region, topology)
+        }
+        #expect(obstacle(twoRegions, "us", down: [4, 5, 6]) == nil)
+        #expect(obstacle(twoRegions, "mars", down: []) == .unknownRegion)
+        #expect(obstacle(twoRegions, "us", down: [4, 5]) == .running([NodeID(6)]))
+        #expect(obstacle(twoRegions, "us", down: [3, 4, 5, 6]) == .absent([NodeID(3)]))
+        #expect(obstacle(twoRegions, "us", voters: [4, 5, 6], down: [4, 5, 6]) == .noQuorum)
+        #expect(obstacle(["eu", "asia", "us"], "us", down: [3]) == .tooFewSurvivors(2))
+    }
+
+    @Test("While a region is down, only a node that is down in another region can be removed")
+    func removalDuringOutage() {
+        let topology = Topology(threeRegions, .zone)
+        var seen = status(topology, voters: [1, 2, 3], down: [4, 5, 6, 7])
+        seen.groups.append(ClusterStatus.Group(american, voters: [4, 5, 6].map { NodeID($0) }))
+        #expect(seen.preventingRemoval(of: NodeID(7), topology).isEmpty)
+        #expect(seen.preventingRemoval(of: NodeID(4), topology) == [american])
+        #expect(seen.preventingRemoval(of: NodeID(2), topology) == [american])
+    }
+
     // MARK: Status
 
     private func status(

@@ -269,12 +269,14 @@ extension AdminCommands {
                     + "the server, run `warbler setup --uninstall`."
             )
         }
-        let losing = clusterState.withoutQuorum + clusterState.losingQuorum(without: found.id)
+        let losing = clusterState.preventingRemoval(of: found.id, node.topology)
         guard losing.isEmpty else {
             throw AdminFailure(
                 .clusterQuorum,
                 "Cannot remove node \(found.name): \(losing.count) of \(clusterState.groups.count) partitions "
                     + "would have no quorum. Start the nodes that are down, or add a node first."
+                    + (node.topology.isMultiRegion
+                        ? " If a region is lost, see `warbler guide RecoverFromRegionLoss`." : "")
             )
         }
         if !request.compromised {

@@ -145,6 +145,11 @@ package final class BlobReplicator: @unchecked Sendable {
         return missingBlobs.withLock { $0.values.count { isRestoring || !$0.isUnrecoverable } }
     }
 
+    /// Returns the files that this node's replica of a partition references and that it lacks.
+    package func missingFiles(of partition: PartitionID) -> [Digest] {
+        missingBlobs.withLock { $0.filter { $0.value.file?.partition == partition }.map(\.key) }
+    }
+
     /// Returns whether no node has an intact copy of a file.
     package func isLost(_ blob: Digest) -> Bool {
         guard let state = missingBlobs.withLock({ $0[blob] }) else { return false }

@@ -320,7 +320,7 @@ struct ClusterAddress: ParsableCommand {
 struct ClusterRecover: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "recover",
-        abstract: "Recover from quorum loss after a majority of the nodes is permanently lost.",
+        abstract: "Recover from the permanent loss of a majority of the nodes, or of a region.",
         discussion: """
             Recovery turns this node into a single-node cluster with the surviving data. Recent \
             writes can be lost, even if they were acknowledged. First start every node that still \
@@ -337,15 +337,32 @@ struct ClusterRecover: ParsableCommand {
             With --yes, the node recovers and restarts. It keeps its previous data for one week, \
             as before-recovery-* in the data directory. The other nodes cannot return with their \
             old data; add them as new nodes with `warbler cluster add`.
+
+            With --region, the cluster instead removes only the nodes of that region, and restarts \
+            the region's partitions from the surviving copies. The other regions keep serving. \
+            The recovery continues if the command is interrupted; repeat the command to follow it. \
+            See `warbler guide RecoverFromRegionLoss`.
             """
     )
 
-    @Flag(help: "Perform the recovery and permanently exclude the other nodes.") var yes = false
+    @Option(
+        help: ArgumentHelp("Recover only this lost region, without downtime.", valueName: "name")
+    )
+    var region: String?
+    @Flag(help: "Perform the recovery, which cannot be undone.") var yes = false
     @Flag(help: "Recover despite evidence that the unreachable nodes are still running.")
     var force = false
     @OptionGroup var node: NodeOptions
 
+    func validate() throws {
+        try require(region == nil || !force, "--force cannot be used with --region.")
+    }
+
     func run() throws {
+        if let region {
+            let request = RegionRecoverRequest(region: region, confirm: yes)
+            return node.show(try node.call(\.clusterRecoverRegion, request))
+        }
         let response = try node.call(\.clusterRecover, .init(confirm: yes, force: force))
         guard yes else { return node.show(response) }
         try node.awaitStart()

@@ -524,6 +524,10 @@ package struct CommandCatalogue: Sendable {
     package let clusterAdd = AdminCommand<NodeAddRequest, JoinTokenResponse>(
         "cluster.add", .exportData, .write(Text("Create join token")), effect: .disclosesContent(),
         about: [.node("name")], audited: ["address"])
+    package let clusterRecoverRegion = AdminCommand<RegionRecoverRequest, RegionRecoverResponse>(
+        "cluster.recover-region", .exportData, .onlyVariant(Text("Recover a lost region")),
+        effect: .destroysContent(), audited: ["region"],
+        variant: .init(flag: "confirm", action: .exportData, audit: .repair))
     package let clusterRecover = AdminCommand<RecoverRequest, ClusterRecoverResponse>(
         "cluster.recover", .exportData, .onlyVariant(Text("Recover from quorum loss")),
         effect: .destroysContent(),

@@ -126,6 +126,11 @@ package struct Topology: Hashable, Sendable {
         return owners[partition] == nil ? goal.forSharedPartitions : goal.forRegionalPartitions
     }
 
+    /// Returns whether a partition can belong to a region.
+    package func isReserved(_ partition: PartitionID) -> Bool {
+        PartitionMap(count: partitionCount).reserved.contains(partition)
+    }
+
     /// Returns whether a partition should have the same voters as the control partition.
     package func followsControl(_ partition: PartitionID) -> Bool {
         region(of: partition) == effectivePolicy?.homeRegion
