@@ -16,6 +16,8 @@ package struct ExternalUser: Sendable, Hashable {
     package var groups: [String]?
     /// The unvalidated email address in LDAP.
     package var email: String?
+    /// The unvalidated region for a new account.
+    package var region: String?
     /// The refresh token that an OIDC provider issued with this login.
     package var refreshToken: String?
 

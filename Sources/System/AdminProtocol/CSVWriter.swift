@@ -44,7 +44,7 @@ package enum CSVWriter {
     /// The columns of an export of accounts.
     package static let userColumns = [
         "username", "display_name", "email", "groups", "role", "status", "mfa_enabled",
-        "created_at", "last_active_at", "kind", "expires",
+        "created_at", "last_active_at", "kind", "expires", "region",
     ]
 
     /// Returns the export of a list of accounts.
@@ -54,7 +54,7 @@ package enum CSVWriter {
                 String(user.userID.localpart), user.displayName ?? "", user.email ?? "",
                 user.groups.joined(separator: ";"), user.role, user.status?.rawValue ?? "",
                 "\(user.mfaEnabled)", time(user.createdAt), time(user.lastActiveAt),
-                user.kind?.rawValue ?? "", time(user.expiresAt),
+                user.kind?.rawValue ?? "", time(user.expiresAt), user.region ?? "",
             ]
         }
         return text([userColumns] + rows)

@@ -15,6 +15,7 @@ extension Configuration {
         package var filter = "(objectClass=person)"
         package var nameAttribute = "uid"
         package var displayNameAttribute = "cn"
+        package var regionAttribute: String?
         package var idAttribute = "entryUUID"
         package var roles: [String] = []
         /// The filter that selects groups. Nil disables the import of groups and accounts.
@@ -123,6 +124,15 @@ extension ConfigurationSchema {
                 """
                 The attribute that provides the display name of an account. A changed value is
                 copied at the user's next login.
+                """,
+                check: checkAttribute
+            ),
+            .optionalText(
+                "ldap.region_attribute",
+                \.ldap.regionAttribute,
+                """
+                The attribute that names the region of a new account. Without a value, the account
+                belongs to the region of the node that creates it. See `warbler guide SetUpRegions`.
                 """,
                 check: checkAttribute
             ),

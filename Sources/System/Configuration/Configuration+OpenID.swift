@@ -15,6 +15,7 @@ extension Configuration {
         package var subjectClaim = "sub"
         package var usernameClaim = "preferred_username"
         package var displayNameClaim = "name"
+        package var regionClaim: String?
         package var groupsClaim = "groups"
         package var syncsGroups = false
         /// The items of the form CLAIM=VALUE.
@@ -128,6 +129,14 @@ extension ConfigurationSchema {
                 "display_name_claim",
                 \.displayNameClaim,
                 "The claim that contains the user's display name."
+            ),
+            .optionalText(
+                "region_claim",
+                \.regionClaim,
+                """
+                The claim that names the region of a new account. Without a value, the account
+                belongs to the region of the node that creates it. See `warbler guide SetUpRegions`.
+                """
             ),
             .text("groups_claim", \.groupsClaim, "The claim that lists the user's groups."),
             .flag(

@@ -6,30 +6,11 @@ import json
 import pytest
 
 from harness.checkout import Checkout
-from harness.cluster import Cluster
 from harness.eventually import eventually
 from harness.node import free_port
+from harness.regions import LabelledCluster
 
 GOAL_MET = "warbler_placement_goal_met"
-
-
-class LabelledCluster(Cluster):
-    """A cluster on loopback whose nodes have these regions, in the order of their IDs."""
-
-    def __init__(self, context, regions):
-        self.regions = dict(zip("abcdefg", regions))
-        super().__init__(context, len(regions), {"partitions": {"count": 6}})
-        self.await_regions(regions)
-
-    def make(self, name):
-        return self.context.node(name, settings={**self.settings, "cluster": {"region": self.regions[name]}})
-
-    def await_regions(self, regions):
-        return self.wait_until(lambda status: [one.get("region") for one in status["nodes"]] == regions)
-
-    def place(self, home, goal):
-        self.nodes["a"].cli("cluster", "placement", "--home-region", home, "--survive", goal)
-        return self.wait_until(lambda status: status["placement"]["goal_met"], seconds=120)
 
 
 def _result(node, *words):

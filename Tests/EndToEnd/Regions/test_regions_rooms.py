@@ -4,18 +4,9 @@ import json
 
 import pytest
 
-from harness.cluster import Cluster
 from harness.eventually import eventually
 from harness.matrix import Client
-
-REGIONS = {"a": "eu", "b": "us", "c": "asia"}
-
-
-class LabelledCluster(Cluster):
-    """A cluster with one node in each of three regions."""
-
-    def make(self, name):
-        return self.context.node(name, settings={"partitions": {"count": 8}, "cluster": {"region": REGIONS[name]}})
+from harness.regions import LabelledCluster
 
 
 def _show(node, room):
@@ -28,10 +19,9 @@ def _leads(node, partition):
 
 @pytest.mark.timeout(240)
 def test_rooms_are_led_in_the_region_in_which_they_were_created(context):
-    cluster = LabelledCluster(context, 3)
-    nodes = {REGIONS[name]: node for name, node in cluster.nodes.items()}
+    cluster = LabelledCluster(context, ["eu", "us", "asia"])
+    nodes = {cluster.regions[name]: node for name, node in cluster.nodes.items()}
     home = nodes["eu"]
-    cluster.wait_until(lambda status: all("region" in node for node in status["nodes"]))
     anna, ben = Client.register(home.port, "anna"), Client.register(nodes["asia"].port, "ben")
     with anna.clone(nodes["us"].port) as abroad:
         earlier = abroad.create_room()

@@ -193,7 +193,7 @@ def _entry(uid, password, name=None, **place):
             f"uid: {uid}",
             f"cn: {name or uid}",
             f"sn: {name or uid}",
-            *([f"mail: {place['mail']}"] if "mail" in place else []),
+            *(f"{key}: {place[key]}" for key in ("mail", "l") if key in place),
             f"userPassword: {password}",
             "employeeType: active",
         ]

@@ -1,14 +1,43 @@
-"""A cluster whose nodes are in several regions of a simulated wide-area network."""
+"""Clusters whose nodes are in several regions, on loopback or on a simulated wide-area network."""
 
 import string
 from collections import Counter
 
+from .admin_commands import cli_json
 from .cluster import Cluster
 from .eventually import eventually
 from .wan import WideAreaNetwork
 
 #: Round-trip times between three regions, in milliseconds.
 THREE_REGIONS = {("eu", "us"): 40, ("eu", "asia"): 80, ("us", "asia"): 150}
+
+
+class LabelledCluster(Cluster):
+    """A cluster on loopback whose nodes have these regions, in the order of their IDs."""
+
+    def __init__(self, context, regions, settings=None, **options):
+        self.regions = dict(zip("abcdefg", regions))
+        super().__init__(context, len(regions), {"partitions": {"count": 6}, **(settings or {})}, **options)
+        self.await_regions(regions)
+
+    def make(self, name):
+        settings = {**self.settings, "cluster": {"region": self.regions[name]}}
+        return self.context.node(name, settings=settings, release=self.release)
+
+    def await_regions(self, regions):
+        return self.wait_until(lambda status: [one.get("region") for one in status["nodes"]] == regions)
+
+    def place(self, home, goal):
+        """Sets the placement policy, and waits until every node reports that the voters and the leaders match it."""
+        self.nodes["a"].cli("cluster", "placement", "--home-region", home, "--survive", goal)
+        placed = {"goal_met": True, "misplaced_leaders": 0}
+        for node in self.running():
+            self.wait_until(lambda status: placed.items() <= status.get("placement", {}).items(), node, 120)
+
+
+def account_region(node, name):
+    """Returns the region that leads the partition of an account."""
+    return cli_json(node, "user", "show", name).get("region")
 
 
 class RegionalCluster(Cluster):

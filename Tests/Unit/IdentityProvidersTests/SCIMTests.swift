@@ -38,6 +38,20 @@ struct SCIMTests {
         #expect(try SCIMFilter(text, for: .user).matches(anna) == expected)
     }
 
+    @Test("A request, a path and a filter name the region by the URN of the extension")
+    func region() throws {
+        let urn = SCIMAttribute.userExtension.name
+        let created = try SCIMPatch(
+            replacingWith: ["userName": "a", urn: ["Region": "eu"]],
+            for: .user
+        )
+        #expect(try created.apply(to: [:])[urn]?["region"]?.string == "eu")
+        let changed = try patch(["op": "add", "path": .string(urn + ":region"), "value": "asia"])
+        let filter = try SCIMFilter(urn + #":region eq "ASIA""#, for: .user)
+        #expect(filter.matches(try changed.apply(to: anna)))
+        #expect(!filter.matches(anna))
+    }
+
     @Test(
         "A malformed or oversized filter is rejected",
         arguments: [

@@ -56,6 +56,15 @@ struct TokenClaimsTests {
         #expect(try unverified.user(at: provider, supplementedBy: profile).name == nil)
     }
 
+    @Test("The region comes from the configured claim, as a string or an array")
+    func region() throws {
+        let provider = Self.provider { $0.regionClaim = "office" }
+        let (claims, profile) = (Self.claims(["office": "eu"]), ["office": ["asia"]] as JSONValue)
+        #expect(try claims.user(at: provider, supplementedBy: profile).region == "eu")
+        #expect(try Self.claims().user(at: provider, supplementedBy: profile).region == "asia")
+        #expect(try Self.claims().user(at: provider, supplementedBy: nil).region == nil)
+    }
+
     @Test("An omitted groups claim is empty, but a malformed or incomplete one is unknown")
     func groups() throws {
         let provider = Self.provider { $0.syncsGroups = true }

@@ -48,6 +48,11 @@ extension ReadView {
         try mappingErrors { try home(of: name).reservedSpelling(of: name) ?? name }
     }
 
+    /// Returns whether the partition of a name is final, even if the name has no account yet.
+    package func hasPartition(_ user: UserID) throws -> Bool {
+        try !store.map.isShared(store.partition(of: user)) || home(of: user).usesName(user)
+    }
+
     /// Returns the account that is linked to an external identity, given the name that the gateways
     /// assign to the identity.
     package func externalAccount(_ name: String) throws(MatrixError) -> UserID? {

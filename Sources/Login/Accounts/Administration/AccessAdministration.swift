@@ -22,6 +22,7 @@ extension AccountAdministration {
         kind: AccountKind? = nil,
         email: String? = nil,
         groups: [UserGroupID] = [],
+        region: String? = nil,
         by creator: UserID? = nil,
         serviceToken: String? = nil
     ) async throws -> String {
@@ -59,7 +60,8 @@ extension AccountAdministration {
                 passwordVersion: row.serial,
                 creator: LinkCreator(creator, serviceToken: serviceToken, in: self),
                 email: address,
-                groups: groups
+                groups: groups,
+                region: AccountRegions(gateway).require(region, for: user)
             ),
             for: lifetime
         )

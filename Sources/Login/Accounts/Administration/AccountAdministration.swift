@@ -26,12 +26,14 @@ package struct AccountAdministration: Sendable {
     ///
     /// - Parameter name: A localpart or a full user ID on this server.
     /// - Parameter kind: A validated kind, or nil for the default.
+    /// - Parameter region: An unvalidated region, or nil for this node's region.
     package func create(
         _ name: String,
         password: String,
         displayName: String? = nil,
         isAdministrator: Bool = false,
-        kind: AccountKind? = nil
+        kind: AccountKind? = nil,
+        region: String? = nil
     ) async throws -> UserID {
         _ = try newUserID(name)
         try gateway.settings.checkNewPassword(password)
@@ -40,7 +42,8 @@ package struct AccountAdministration: Sendable {
             passwordHash: accounts.passwords.hash(password, from: "the operator"),
             displayName: displayName,
             isAdministrator: isAdministrator,
-            kind: kind
+            kind: kind,
+            region: region
         )
     }
 
@@ -50,11 +53,13 @@ package struct AccountAdministration: Sendable {
         passwordHash hash: String,
         displayName: String? = nil,
         isAdministrator: Bool = false,
-        kind: AccountKind? = nil
+        kind: AccountKind? = nil,
+        region: String? = nil
     ) async throws -> UserID {
         let user = try newUserID(name)
         try gateway.settings.checkProfile(displayName: displayName)
         let initial = if let kind { kind } else { try await initialKind(nil, role: .user) }
+        let region = try await AccountRegions(gateway).require(region, for: user)
         try await roles.provisioning(user, by: .manageUsers, isNew: true) {
             _ = try await gateway.perform(
                 .createAccount(
@@ -66,7 +71,7 @@ package struct AccountAdministration: Sendable {
                         device: nil
                     )
                 ),
-                in: gateway.placeAccount(user)
+                in: gateway.placeAccount(user, in: region)
             )
         }
         if let displayName {

@@ -20,7 +20,7 @@ package struct AccountLink: Sendable, Hashable {
     package static let welcomePage = "account?view=welcome"
     /// The maximum number of groups in an invitation.
     package static let groupsMax = 20
-    /// The bit of the kind's byte that marks a link with an address and groups (feature level 2).
+    /// The bit of the kind's byte that marks a link with details of the account (feature level 2).
     private static let detailsFlag: UInt8 = 0x80
 
     package let kind: Kind
@@ -35,6 +35,8 @@ package struct AccountLink: Sendable, Hashable {
     package var email: EmailAddress?
     /// The local groups that an invited account joins.
     package var groups: [UserGroupID] = []
+    /// The region of an invited account, or nil for the region of the node that creates it.
+    package var region: String?
 
     package func sealed(
         by codec: EncryptedTokenCodec,
@@ -42,7 +44,7 @@ package struct AccountLink: Sendable, Hashable {
         nonce: [UInt8]
     ) -> String {
         var writer = ByteWriter(reserving: 128)
-        let hasDetails = email != nil || !groups.isEmpty
+        let hasDetails = email != nil || !groups.isEmpty || region != nil
         writer.u8(kind.rawValue | (hasDetails ? Self.detailsFlag : 0))
         writer.string(userID)
         writer.u8((invitedRole ?? .user).invitationNumber)
@@ -51,6 +53,7 @@ package struct AccountLink: Sendable, Hashable {
             writer.string(email?.raw ?? "")
             writer.u8(UInt8(groups.count))
             for group in groups { writer.string(group) }
+            writer.string(region ?? "")
         }
         creator?.encode(into: &writer)
         return codec.seal(writer.bytes, until: end, nonce: nonce)
@@ -68,6 +71,7 @@ package struct AccountLink: Sendable, Hashable {
         else { return nil }
         var email: EmailAddress?
         var groups: [UserGroupID] = []
+        var region: String?
         if number & detailsFlag != 0 {
             guard let address: String = try? reader.string(), let count = try? reader.u8() else {
                 return nil
@@ -77,6 +81,8 @@ package struct AccountLink: Sendable, Hashable {
                 guard let group: UserGroupID = try? reader.string() else { return nil }
                 groups.append(group)
             }
+            guard let name: String = try? reader.string() else { return nil }
+            region = name.isEmpty ? nil : name
         }
         return Self(
             kind: kind,
@@ -85,7 +91,8 @@ package struct AccountLink: Sendable, Hashable {
             passwordVersion: version,
             creator: LinkCreator(from: &reader),
             email: email,
-            groups: groups
+            groups: groups,
+            region: region
         )
     }
 }

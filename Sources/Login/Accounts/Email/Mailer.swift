@@ -86,8 +86,6 @@ package struct Mailer: Sendable {
             resultLifetime: id == nil ? Command.generatedIDLifetime : Command.clientLifetime,
             action: action(QueueEmail(emailID, header, plaintext: payload))
         )
-        // The message reserves the account's key, which belongs to one partition.
-        if kind == .invitation { _ = try await gateway.placeAccount(user) }
         try await AuditScope.recording(nil) {
             for subject in [user.raw, address.mailbox] where kind.isRequested {
                 let name = accounts.oauth.externalNames.name(

@@ -16,6 +16,8 @@ package enum ExternalIdentityError: String, Error, Sendable {
     case unknown
     /// The identity is already linked to another account.
     case linked
+    /// The provider names a region in which no account can be created.
+    case unknownRegion
 }
 
 /// Accounts that are linked to external identities. They are matched by the provider's subject,
@@ -55,6 +57,10 @@ extension AccountService {
         {
             throw ExternalIdentityError.taken
         }
+        let region: String?
+        do { region = try AccountRegions(gateway).parse(externalUser.region) } catch {
+            throw ExternalIdentityError.unknownRegion
+        }
         let user = try await unusedUserID(for: identity, named: name)
         try await setMapping(identity, to: user)
         let create = CreateExternalAccount(
@@ -65,7 +71,7 @@ extension AccountService {
         do throws(MatrixError) {
             _ = try await gateway.perform(
                 .createExternalAccount(create),
-                in: gateway.placeAccount(user)
+                in: gateway.placeAccount(user, in: region)
             )
         } catch {
             // Another request created the account first, possibly from the same user in another

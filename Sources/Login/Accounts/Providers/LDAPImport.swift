@@ -54,7 +54,11 @@ package struct LDAPImport: Sendable {
             {
                 continue
             }
-            names.append("user \(user.name ?? user.subject)")
+            var name = "user \(user.name ?? user.subject)"
+            do { _ = try AccountRegions(gateway).parse(user.region) } catch {
+                name += " (unknown region)"
+            }
+            names.append(name)
         }
         let stored = try await gateway.reading.latestStoredGroups().groups(from: .ldap)
         for (id, group) in listing.groups where stored[id]?.name != group.name {

@@ -29,6 +29,10 @@ package struct LDAPLoginError: MatrixErrorConvertible {
             .unavailable(
                 "The LDAP server is unavailable. Try again later. Local accounts can still log in."
             )
+        case .unknownRegion:
+            .forbidden(
+                "Your account cannot be created, because the region in your LDAP profile is not available on this server. Contact your administrator."
+            )
         default:
             .forbidden(
                 "You do not have an account on this server. Sign in on the server's login page or contact your server administrator."

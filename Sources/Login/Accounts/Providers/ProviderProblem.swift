@@ -3,7 +3,7 @@ package import IdentityProviders
 /// The reason that is shown to a user when a login through an external provider fails.
 package enum ProviderProblem: String, Sendable {
     case unavailable, refused, declined
-    case taken, unknown, linked, tooManyLinks
+    case taken, unknown, linked, tooManyLinks, unknownRegion
 
     package init(_ failure: OpenIDFailure) {
         switch failure {
@@ -18,6 +18,7 @@ package enum ProviderProblem: String, Sendable {
         case .taken: self = .taken
         case .unknown: self = .unknown
         case .linked: self = .linked
+        case .unknownRegion: self = .unknownRegion
         }
     }
 }

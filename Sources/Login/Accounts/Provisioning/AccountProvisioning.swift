@@ -17,6 +17,8 @@ package struct AccountDetails: Sendable, Hashable {
     package var identity: ExternalIdentity?
     /// The kind, which is staff by default for a new account.
     package var kind: AccountKind?
+    /// The region of a new account. An existing account keeps its region.
+    package var region: String?
 
     package init(
         name: String,
@@ -40,6 +42,9 @@ package struct AccountChange: Sendable {
     package fileprivate(set) var email: EmailAddress?
     /// The new identity, or nil if it is unchanged.
     package fileprivate(set) var identity: ExternalIdentity?
+    /// Whether the account exists in another region than the details name.
+    package fileprivate(set) var keepsOtherRegion = false
+    fileprivate var region: String?
     fileprivate var changesEmail = false
     fileprivate var displayName: String?
     fileprivate var kind: AccountKind?
@@ -67,6 +72,12 @@ package struct AccountProvisioning: Sendable {
         try account?.checkMayHaveCredentials()
         if account == nil { try await gateway.checkNotReserved(user) }
         var change = AccountChange(userID: user, isNew: account == nil)
+        let regions = AccountRegions(gateway)
+        if change.isNew {
+            change.region = try await regions.require(details.region, for: user)
+        } else if let wanted = details.region {
+            change.keepsOtherRegion = wanted.lowercased() != regions.region(of: user)
+        }
         if let name = details.displayName, try name != account?.profile().displayName {
             try gateway.settings.checkAssignedName(name)
             change.displayName = name
@@ -130,7 +141,12 @@ package struct AccountProvisioning: Sendable {
     private func perform(_ change: AccountChange) async throws {
         let user = change.userID
         if change.isNew {
-            _ = try await administration.create(user.raw, passwordHash: "", kind: change.kind)
+            _ = try await administration.create(
+                user.raw,
+                passwordHash: "",
+                kind: change.kind,
+                region: change.region
+            )
         } else if let kind = change.kind {
             _ = try await gateway.perform(
                 .setAccountKind(SetAccountKind(AccountKindSet(userID: user, kind: kind))),

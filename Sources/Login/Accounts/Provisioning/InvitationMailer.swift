@@ -76,8 +76,12 @@ package struct InvitationMailer: Sendable {
     package func sendInvitation(
         _ link: String,
         to address: EmailAddress,
-        for user: UserID
+        for user: UserID,
+        in region: String? = nil
     ) async throws {
+        // The message reserves the account's key, which belongs to one partition.
+        let gateway = accounts.gateway
+        _ = try await gateway.placeAccount(user, in: AccountRegions(gateway).parse(region))
         try await send(link, to: address, for: user, usesSSO: false, id: nil)
     }
 

@@ -80,8 +80,12 @@ package struct SCIMEndpoint: Sendable {
         case ("ServiceProviderConfig", nil):
             guard call.request.method == .get else { throw MatrixError.wrongSCIMMethod }
             return Self.response(SCIMDiscovery.configuration)
-        case ("ResourceTypes", _): documents = SCIMDiscovery.resourceTypes
-        case ("Schemas", _): documents = SCIMDiscovery.schemas
+        case ("ResourceTypes", _):
+            documents = SCIMDiscovery.resourceTypes(
+                hasRegions: AccountRegions(call.gateway).areEnabled
+            )
+        case ("Schemas", _):
+            documents = SCIMDiscovery.schemas(hasRegions: AccountRegions(call.gateway).areEnabled)
         case ("Bulk", _), ("Me", _):
             throw MatrixError(
                 .unrecognized,

@@ -109,6 +109,9 @@ struct SCIMResources: Sendable {
                 resource["active"] = .bool(account.isActive(held: held))
             }
             resource["meta"]?["created"] = .string(utc(account.createdAt))
+            // The provider may have sent another region since the account was created.
+            resource[SCIMAttribute.userExtension.name] = AccountRegions(accounts.gateway)
+                .region(of: user).map { ["region": .string($0)] }
             return completing(resource, of: .user, id: account.scimID)
         case .group(let group):
             var resource: JSONValue = ["displayName": .string(group.name)]
@@ -134,7 +137,8 @@ struct SCIMResources: Sendable {
         meta["resourceType"] = .string(type.name)
         meta["location"] = .string("\(baseURL)/\(type.name)s/\(id)")
         var resource = attributes
-        resource["schemas"] = [.string(type.urn)]
+        let extensions = [SCIMAttribute.userExtension.name].filter { attributes[$0] != .none }
+        resource["schemas"] = .array(([type.urn] + extensions).map(JSONValue.string))
         resource["id"] = .string(id)
         resource["meta"] = meta
         return resource

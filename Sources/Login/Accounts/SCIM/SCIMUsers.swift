@@ -176,7 +176,11 @@ struct SCIMUsers: SCIMWriter {
         if !keys.allSatisfy(index.keys(of: record).contains) {
             record.attributes["reserved"] = .array(keys.map(JSONValue.string))
             if isNew, record.revision == 0 {
+                let region = try AccountRegions(gateway).parse(
+                    wanted[SCIMAttribute.userExtension.name]?["region"]?.string
+                )
                 try await roles.provisioning(user, by: .manageUsers, isNew: true) {
+                    _ = try await gateway.placeAccount(user, in: region)
                     try await store(&record)
                 }
             } else {
@@ -320,9 +324,6 @@ struct SCIMUsers: SCIMWriter {
     }
 
     private func store(_ record: inout SCIMRecord) async throws {
-        if record.state == .creating, record.revision == 0 {
-            _ = try await gateway.placeAccount(record.userID)
-        }
         let command = SetSCIMUser(
             of: record.userID,
             replacing: record.revision,

@@ -224,6 +224,7 @@ package final class LDAPDirectory: Sendable {
             displayName: entry.texts(settings.displayNameAttribute).first
         )
         user?.email = entry.texts("mail").first
+        user?.region = settings.regionAttribute.flatMap { entry.texts($0).first }
         return user
     }
 

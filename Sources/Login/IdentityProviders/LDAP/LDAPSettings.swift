@@ -21,6 +21,8 @@ package struct LDAPSettings: Sendable, Equatable {
     /// The attribute that contains the login name.
     package var nameAttribute: String
     package var displayNameAttribute: String
+    /// The attribute that names the region of a new account.
+    package var regionAttribute: String?
     /// The attribute that contains an identifier which never changes and is never reassigned.
     package var idAttribute: String
     package var roles: [GroupRoleMapping]
@@ -61,6 +63,7 @@ package struct LDAPSettings: Sendable, Equatable {
         filter = configuration.filter
         nameAttribute = configuration.nameAttribute
         displayNameAttribute = configuration.displayNameAttribute
+        regionAttribute = configuration.regionAttribute
         idAttribute = configuration.idAttribute
         title = configuration.title
         groupFilter = configuration.groupFilter
@@ -80,7 +83,11 @@ package struct LDAPSettings: Sendable, Equatable {
         )
     }
 
-    var attributes: [String] { [idAttribute, nameAttribute, displayNameAttribute, "mail"] }
+    var attributes: [String] {
+        [idAttribute, nameAttribute, displayNameAttribute, "mail", regionAttribute].compactMap(
+            \.self
+        )
+    }
 }
 
 /// The address of one LDAP server.

@@ -109,8 +109,10 @@ package final class OpenIDClient: Sendable {
         }
         let isNamed = claims.values[provider.usernameClaim]?.string != nil
         let lacksGroups = provider.needsGroups && claims.values[provider.groupsClaim] == nil
+        let lacksRegion = provider.regionClaim.map { claims.values[$0] == nil } == true
         let userInfo =
-            isNamed && !lacksGroups ? nil : await userInfo(of: claims, by: tokens, metadata)
+            isNamed && !lacksGroups && !lacksRegion
+            ? nil : await userInfo(of: claims, by: tokens, metadata)
         var user = try validating { () throws(JWTError) in
             try claims.user(at: provider, supplementedBy: userInfo)
         }

@@ -32,6 +32,8 @@ package struct OpenIDProvider: Sendable, CustomStringConvertible, CustomReflecta
     /// The claim after which a new account is named.
     package var usernameClaim = "preferred_username"
     package var displayNameClaim = "name"
+    /// The claim that names the region of a new account.
+    package var regionClaim: String?
     package var groupsClaim = "groups"
     /// Whether each login copies the groups claim to the user's groups.
     package var syncsGroups = false
@@ -104,6 +106,7 @@ extension OpenIDProvider {
         subjectClaim = provider.subjectClaim
         usernameClaim = provider.usernameClaim
         displayNameClaim = provider.displayNameClaim
+        regionClaim = provider.regionClaim
         groupsClaim = provider.groupsClaim
         syncsGroups = provider.syncsGroups
         for item in provider.requiredClaims {

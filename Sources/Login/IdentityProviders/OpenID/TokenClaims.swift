@@ -103,6 +103,10 @@ package struct TokenClaims: Sendable {
                 || methods.contains { $0.string.map(provider.secondFactors.contains) == true }
         )
         guard var user else { throw .subject }
+        if let name = provider.regionClaim, let value = values[name] ?? userInfo?[name] {
+            // Some providers send every directory attribute as an array.
+            user.region = (value.elements?.first ?? value).string
+        }
         let groups = values[provider.groupsClaim] ?? userInfo?[provider.groupsClaim]
         user.role = provider.roles.first { Self.matches(groups, $0.group) }?.role
         // Entra ID refers to another service if a user has too many groups for a token.

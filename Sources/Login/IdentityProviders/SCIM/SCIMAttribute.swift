@@ -3,7 +3,7 @@ package import MatrixModel
 /// The definition of a SCIM attribute (RFC 7643, section 7). A resource type is a complex attribute.
 package struct SCIMAttribute: Sendable {
     enum Kind: String { case string, boolean, dateTime, reference, complex }
-    enum Trait { case multiValued, required, caseExact, readOnly, unique }
+    enum Trait { case multiValued, required, caseExact, readOnly, immutable, unique }
 
     private static let stringBytesMax = 255
 
@@ -36,6 +36,13 @@ package struct SCIMAttribute: Sendable {
         ),
     ]
 
+    /// Warbler's extension of users (RFC 7643, section 3.3), whose name is the URN of its schema.
+    package static let userExtension = Self(
+        "urn:ietf:params:scim:schemas:extension:warbler:2.0:User",
+        .complex,
+        children: [Self("region", .string, .immutable)]
+    )
+
     /// The type of users. It has only the attributes that the server uses.
     package static let user = Self(
         "User",
@@ -55,6 +62,7 @@ package struct SCIMAttribute: Sendable {
                 .multiValued,
                 children: [Self("value"), Self("type"), Self("primary", .boolean)]
             ),
+            userExtension,
         ]
     )
 
@@ -134,7 +142,10 @@ package struct SCIMAttribute: Sendable {
     }
 
     /// The attributes of a resource type as its schema lists them.
-    var definitions: JSONValue { .array(children.dropFirst(Self.common.count).map(\.definition)) }
+    var definitions: JSONValue {
+        let omitted = (Self.common + [Self.userExtension]).map(\.name)
+        return .array(children.filter { !omitted.contains($0.name) }.map(\.definition))
+    }
 
     private var definition: JSONValue {
         var value: JSONValue = [
@@ -142,7 +153,8 @@ package struct SCIMAttribute: Sendable {
             "multiValued": .bool(isMultiValued),
             "required": .bool(traits.contains(.required)),
             "caseExact": .bool(traits.contains(.caseExact)),
-            "mutability": "readWrite", "returned": "default",
+            "mutability": .string(traits.contains(.immutable) ? "immutable" : "readWrite"),
+            "returned": "default",
             "uniqueness": .string(traits.contains(.unique) ? "server" : "none"),
         ]
         if kind == .complex { value["subAttributes"] = .array(children.map(\.definition)) }

@@ -23,23 +23,32 @@ package enum SCIMDiscovery {
         ]
     )
 
-    /// The resources of `/ResourceTypes`.
-    package static let resourceTypes = [SCIMAttribute.user, .group].map { type in
-        document(
-            "ResourceType",
-            [
+    /// Returns the resources of `/ResourceTypes`. Only a server with regions offers its extension.
+    package static func resourceTypes(hasRegions: Bool) -> [JSONValue] {
+        [SCIMAttribute.user, .group].map { type in
+            var content: JSONValue = [
                 "id": .string(type.name), "name": .string(type.name),
                 "endpoint": .string("/\(type.name)s"), "schema": .string(type.urn),
             ]
-        )
+            if hasRegions, let schema = type.child(SCIMAttribute.userExtension.name) {
+                content["schemaExtensions"] = [["schema": .string(schema.name), "required": false]]
+            }
+            return document("ResourceType", content)
+        }
     }
 
-    /// The resources of `/Schemas`.
-    package static let schemas = [SCIMAttribute.user, .group].map { type in
-        document(
-            "Schema",
-            ["id": .string(type.urn), "name": .string(type.name), "attributes": type.definitions]
-        )
+    /// Returns the resources of `/Schemas`.
+    package static func schemas(hasRegions: Bool) -> [JSONValue] {
+        var schemas = [SCIMAttribute.user, .group].map { ($0.urn, $0.name, $0) }
+        if hasRegions {
+            schemas.append((SCIMAttribute.userExtension.name, "WarblerUser", .userExtension))
+        }
+        return schemas.map { id, name, type in
+            document(
+                "Schema",
+                ["id": .string(id), "name": .string(name), "attributes": type.definitions]
+            )
+        }
     }
 
     private static func document(_ type: String, _ content: JSONValue) -> JSONValue {

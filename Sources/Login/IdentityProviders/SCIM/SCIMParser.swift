@@ -46,6 +46,12 @@ struct SCIMParser {
         var name = word()[...]
         guard !name.isEmpty else { throw expected("an attribute") }
         if let colon = name.lastIndex(of: ":") {
+            if let schema = parent.child(name) { return SCIMPath(attribute: schema) }
+            if name[..<colon].contains(":"), let schema = parent.child(name[..<colon]) {
+                return schema.child(name[colon...].dropFirst()).map {
+                    SCIMPath(attribute: schema, child: $0)
+                }
+            }
             guard parent.urn.equalsIgnoringCase(name[..<colon]) else { return nil }
             name = name[colon...].dropFirst()
         }

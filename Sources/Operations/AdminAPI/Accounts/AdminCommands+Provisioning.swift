@@ -62,6 +62,8 @@ extension AdminCommands {
         response.updated = Int64(pending.count) - response.created
         response.unchanged = Int64(planned.count - pending.count)
         response.skipped = skipped.isEmpty ? nil : skipped
+        let elsewhere = planned.filter(\.change.keepsOtherRegion).map(\.change.userID.raw)
+        response.regionUnchanged = elsewhere.isEmpty ? nil : elsewhere
         response.groupsCreated = Int64(assignment.createdGroups.count)
         response.groupMembersAdded = Int64(assignment.added.count)
         response.groupMembersRemoved = Int64(assignment.removed.count)

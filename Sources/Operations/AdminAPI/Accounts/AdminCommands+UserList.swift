@@ -144,6 +144,7 @@ extension AdminCommands {
         summary.displayName = try account.profile().displayName
         summary.email = try account.email()
         (summary.kind, summary.expiresAt) = account.kind.fields
+        summary.region = AccountRegions(gateway).region(of: account.userID)
         summary.status = try account.status()
         if account.hasPendingLock { summary.lockPending = true }
         return summary

@@ -77,7 +77,8 @@ extension AdminCommands {
                 password: password,
                 displayName: displayName,
                 isAdministrator: role == .owner,
-                kind: accounts.initialKind(kind, role: role)
+                kind: accounts.initialKind(kind, role: role),
+                region: request.region
             )
         }
         if role != .user, role != .owner {
@@ -191,6 +192,7 @@ extension AdminCommands {
                 kind: kind,
                 email: request.email,
                 groups: groups,
+                region: request.region,
                 by: caller.remoteUser,
                 serviceToken: caller.serviceToken?.id
             )
@@ -203,7 +205,12 @@ extension AdminCommands {
         response.emailed = Mailer(accountService).isAvailable && address.isMailable
         if response.emailed == true {
             try waiting { [accounts] in
-                try await mailer.sendInvitation(link, to: address, for: accounts.userID(name))
+                try await mailer.sendInvitation(
+                    link,
+                    to: address,
+                    for: accounts.userID(name),
+                    in: request.region
+                )
             }
         }
         return response

@@ -14,7 +14,7 @@ package struct UserFile: Sendable {
 
     private static let rowsMax = 20_000
     private static let columns = [
-        "username", "display_name", "email", "groups", "sso_id", "kind", "expires",
+        "username", "display_name", "email", "groups", "sso_id", "kind", "expires", "region",
     ]
 
     package private(set) var rows: [Row] = []
@@ -68,6 +68,7 @@ package struct UserFile: Sendable {
             displayName: value("display_name"),
             email: value("email")
         )
+        details.region = value("region")
         if let subject = value("sso_id") {
             details.identity = provider.map { ExternalIdentity(provider: $0, subject: subject) }
             if provider == nil {

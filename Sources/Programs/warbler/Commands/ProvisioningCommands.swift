@@ -34,8 +34,9 @@ struct UserImport: ParsableCommand {
         abstract: "Create and update accounts and groups from a CSV file.",
         discussion: """
             The first row names the columns: username, and optionally display_name, email, groups, \
-            sso_id, kind and expires. The column groups lists all local groups of a user, separated by \
-            semicolons. In the other columns, an empty value changes nothing. If any line is \
+            sso_id, kind, expires and region. The region applies only to new accounts. The column \
+            groups lists all local groups of a user, separated by semicolons. In the other \
+            columns, an empty value changes nothing. If any line is \
             invalid, the command lists all such lines and changes nothing. You can import the \
             same file again. New accounts have no password; see `warbler user sign-in-links`.
             """

@@ -78,6 +78,23 @@ struct KindOptions: ParsableArguments {
     }
 }
 
+/// The option that selects the region of a new account.
+struct RegionOption: ParsableArguments {
+    @Option(
+        help: """
+            The region of the account, which cannot be changed later. The default is the region of \
+            the node that creates the account.
+            """
+    ) var region: String?
+
+    /// Returns the argument of a request.
+    func argument(for node: NodeOptions) throws -> String? {
+        // Release 0.9.0 would ignore the argument. It has no groups.
+        if region != nil { _ = try node.call(\.groupList) }
+        return region
+    }
+}
+
 struct UserCreate: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "create",
@@ -94,6 +111,7 @@ struct UserCreate: ParsableCommand {
     var displayName: String?
     @OptionGroup var initial: RoleOptions
     @OptionGroup var kind: KindOptions
+    @OptionGroup var region: RegionOption
     @OptionGroup var password: PasswordOptions
     @OptionGroup var node: NodeOptions
 
@@ -107,6 +125,7 @@ struct UserCreate: ParsableCommand {
             generatePassword: password.generatePassword
         )
         (request.kind, request.expires) = try kind.arguments(for: node)
+        request.region = try region.argument(for: node)
         let response = try node.call(\.userCreate, request)
         node.show(response)
         guard !node.json, case .completed(let account) = response, let link = account.phoneLink
@@ -259,6 +278,7 @@ struct UserInvite: ParsableCommand {
     var language: String?
     @Option(help: "A local group that the account joins. Repeat the option for several groups.")
     var group: [String] = []
+    @OptionGroup var region: RegionOption
     @OptionGroup var node: NodeOptions
 
     func run() throws {
@@ -268,6 +288,7 @@ struct UserInvite: ParsableCommand {
         (request.kind, request.expires) = try kind.arguments(for: node)
         (request.email, request.language) = (email, language)
         request.groups = group.isEmpty ? nil : group
+        request.region = try region.argument(for: node)
         let response = try node.call(\.userInvite, request)
         node.show(response)
         guard !node.json, case .completed(let invitation) = response else { return }

@@ -45,12 +45,12 @@ package struct CommandCatalogue: Sendable {
     package let userCreate = AdminCommand<UserCreateRequest, Approvable<AccountResponse>>(
         "user.create", .manageUsers, .atomicWrite(Text("Create user")),
         effect: .sensitive(.roleChange, when: { $0.assignsRole }), about: [.user("name")],
-        audited: ["admin", "role", "kind", "expires"], opens: .new)
+        audited: ["admin", "role", "kind", "expires", "region"], opens: .new)
     package let userInvite = AdminCommand<UserInviteRequest, Approvable<InvitationResponse>>(
         "user.invite", .manageUsers, .atomicWrite(Text("Invite user")),
         effect: .sensitive(.roleChange, when: { $0.assignsRole }), about: [.user("name")],
-        audited: ["admin", "role", "kind", "expires", "groups", "language"], concealed: ["email"],
-        opens: .new)
+        audited: ["admin", "role", "kind", "expires", "groups", "language", "region"],
+        concealed: ["email"], opens: .new)
     package let userEdit = AdminCommand<UserEditRequest, Approvable<UserEditResponse>>(
         "user.edit", .manageUsers, .atomicWrite(Text("Edit user")),
         effect: .sensitive(.passwordReset, when: { $0.has("email") }), about: [.user("name")],

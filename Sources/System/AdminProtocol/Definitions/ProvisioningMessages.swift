@@ -66,6 +66,8 @@ package struct UserImportResponse: Codable, Sendable {
     package var unchanged: Int64 = 0
     /// The listed accounts that are deactivated or belong to the server or to an integration.
     package var skipped: [String]?
+    /// The existing accounts for which the file names another region, which has no effect.
+    package var regionUnchanged: [String]?
     package var groupsCreated: Int64 = 0
     package var groupMembersAdded: Int64 = 0
     package var groupMembersRemoved: Int64 = 0

@@ -43,6 +43,8 @@ package struct UserCreateRequest: Codable, Sendable {
     package var kind: UserKind?
     /// The date or time at which an external account expires. It implies the kind `external`.
     package var expires: String?
+    /// The region of the account. The default is the region of the node that creates the account.
+    package var region: String?
     package let displayName: String?
     package let password: String?
     package let generatePassword: Bool
@@ -75,6 +77,8 @@ package struct UserInviteRequest: Codable, Sendable {
     package var kind: UserKind?
     /// The date or time at which an external account expires. It implies the kind `external`.
     package var expires: String?
+    /// The region of the account. The default is the region of the node that creates the account.
+    package var region: String?
     /// The address of the new account. It receives the link if the server can send email.
     package var email: String?
     /// The language tag of the email.

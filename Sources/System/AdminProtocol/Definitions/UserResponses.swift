@@ -14,6 +14,8 @@ package struct UserSummary: Codable, Sendable {
     package var kind: UserKind?
     /// The time at which an external account expires.
     package var expiresAt: Int64?
+    /// The region that leads the account, or nil without a placement policy.
+    package var region: String?
     /// The names of the user's groups. `user.list` omits the built-in group.
     package var groups: [String] = []
     /// The last recorded use of the user's current devices, which can be one day out of date.

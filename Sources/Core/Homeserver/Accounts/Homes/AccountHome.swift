@@ -64,9 +64,7 @@ package struct AssignAccountHome: CommandPayload {
         guard map.hashPartition(of: user) == decider.partition,
             map.reserved.contains(home.partition)
         else { return .rejected(.invalidParam("An account cannot be stored in this partition")) }
-        // The key of an invitee belongs to this partition's block of keys.
-        guard decider.forwardingTarget(user) == nil, try rows.account(user) == nil,
-            try rows.reservedSpelling(of: user) == nil, try rows[rows.keys.inviteeKey(user)] == nil
+        guard decider.forwardingTarget(user) == nil, try !rows.usesName(user)
         else { return .repeated(.done, after: .zero) }
         var (facts, bytes) = ([Fact.accountHome(home)], 0)
         try rows.rows(rows.keys.memberships(user)) { key, row in
@@ -89,6 +87,13 @@ extension StateKeys {
 }
 
 extension StateReader {
+    /// Returns whether this partition has an account with this name, or has prepared one.
+    package func usesName(_ user: UserID) throws -> Bool {
+        // The key of an invitee belongs to this partition's block of keys.
+        try account(user) != nil || reservedSpelling(of: user) != nil
+            || self[keys.inviteeKey(user)] != nil
+    }
+
     /// Returns the home that this partition has stored for a name, or nil.
     package func accountHome(of user: UserID) throws -> PartitionID? {
         try self[keys.accountHome(user)].map { PartitionID(UInt16(clamping: $0.value)) }

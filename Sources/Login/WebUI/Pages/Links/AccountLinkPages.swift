@@ -183,7 +183,7 @@ extension AccountCall {
             if let account = try await gateway.account(link.userID) {
                 try await checkRepeatedRegistration(id, of: account, password: password)
             }
-            _ = try await gateway.placeAccount(link.userID)
+            _ = try await gateway.placeAccount(link.userID, in: link.region)
             action = .createAccount(
                 CreateAccount(
                     userID: link.userID,

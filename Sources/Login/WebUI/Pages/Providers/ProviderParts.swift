@@ -45,6 +45,10 @@ extension LoginForm {
                 language.t(
                     "This \(provider) account is already linked to another account on this server."
                 )
+            case .unknownRegion:
+                language.t(
+                    "Your account cannot be created, because the region in your \(provider) profile is not available on this server. Contact your administrator."
+                )
             case .tooManyLinks:
                 language.t(
                     "You can link at most \(Factors.identitiesMax) accounts. Unlink one first."

@@ -136,6 +136,9 @@ extension ConsoleAction {
             ]
             var facts: [(String, HTML)] = counts.map { ($0.0, "\(c.number($0.1))") }
             if let names = result.skipped { facts.append((c.t("Skipped accounts"), c.list(names))) }
+            if let names = result.regionUnchanged {
+                facts.append((c.t("Accounts that keep their region"), c.list(names)))
+            }
             if let names = result.signInChanges {
                 facts.append((c.t("Sign-in changes"), c.list(names)))
             }

@@ -45,6 +45,7 @@ extension ConsoleAction {
                     selected: "user"
                 ),
                 c.kindFields(selected: .staff),
+                try c.regionField(),
             ]
         )
     } perform: { c in
@@ -54,6 +55,7 @@ extension ConsoleAction {
         if c.requestedKind != .staff { request.kind = c.requestedKind }
         request.expires = c.startOfDay("expires")
         (request.email, request.language) = (c["email"], c["language"])
+        request.region = c["region"]
         request.groups = c["group"].map { [$0] }
         return try c.run(\.userInvite, request).result {
             .secret(
@@ -153,6 +155,19 @@ extension ConsoleAction {
 }
 
 extension ConsoleContext {
+    /// Returns the choice of a new account's region, or nothing if the cluster has no regions.
+    fileprivate func regionField() throws -> HTML {
+        guard can(\.clusterStatus),
+            let regions = try run(\.clusterStatus, ClusterStatusRequest(quick: true)).regions
+        else { return "" }
+        return selectField(
+            "region",
+            t("Region"),
+            [("", t("Automatic"))] + regions.map { ($0.name, $0.name) },
+            hint: t("The region cannot be changed later.")
+        )
+    }
+
     var emailLanguageField: HTML {
         let languages = PageLanguage.allCases.map { ($0.rawValue, $0.name) }
         return selectField(

@@ -63,17 +63,24 @@ private struct UserDetails {
         c.card(
             c.t("Account"),
             actions: [button(.editUser), button(.changeKind), button(.assignRole)],
-            c.facts([
-                (c.statusLabel, c.status(of: user.summary)),
-                (c.roleLabel, c.roleName(user.summary.role)),
-                (c.t("Kind"), c.kind(user.summary.kind, until: user.summary.expiresAt)),
-                (c.t("Email address"), "\(user.summary.email ?? c.t("None"))"),
-                (c.t("Groups"), c.list(of: user.summary.groups.map(c.groupLink))),
-                (c.lastActivityLabel, c.lastActivity(user.summary.lastActiveAt)),
-                (c.createdLabel, "\(c.time(user.summary.createdAt))"),
-                (c.t("Rooms"), "\(c.number(user.roomsJoined))"),
-            ])
+            c.facts(
+                [
+                    (c.statusLabel, c.status(of: user.summary)),
+                    (c.roleLabel, c.roleName(user.summary.role)),
+                    (c.t("Kind"), c.kind(user.summary.kind, until: user.summary.expiresAt)),
+                    (c.t("Email address"), "\(user.summary.email ?? c.t("None"))"),
+                    (c.t("Groups"), c.list(of: user.summary.groups.map(c.groupLink))),
+                    (c.lastActivityLabel, c.lastActivity(user.summary.lastActiveAt)),
+                    (c.createdLabel, "\(c.time(user.summary.createdAt))"),
+                    (c.t("Rooms"), "\(c.number(user.roomsJoined))"),
+                ] + region
+            )
         )
+    }
+
+    private var region: [(String, HTML)] {
+        guard let name = user.summary.region else { return [] }
+        return [(c.t("Region"), "\(name)")]
     }
 
     var signIn: HTML {

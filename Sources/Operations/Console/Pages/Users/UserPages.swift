@@ -16,7 +16,8 @@ extension ConsolePage {
         let page = try c.run(\.userList, c.userListRequest)
         let rows = page.users.map { user -> [HTML] in
             let id = user.userID.raw
-            let details = [user.displayName, user.email].compactMap { $0 }.joined(separator: " · ")
+            let details = [user.displayName, user.email, user.region.map { c.t("Region: \($0)") }]
+                .compactMap { $0 }.joined(separator: " · ")
             let name = c.titled(c.userLink(id), details)
             return [
                 user.status == .system ? name : BulkActions.users.cell(name, id: id, label: id, c),
