@@ -288,9 +288,9 @@ package struct RestoreCluster {
         if let stall, isPastStall {
             writeError(
                 """
-                Warning: \(stall.describe(since: manifest.clock)). In the rooms of the \
-                unavailable partitions, all later changes are lost. To restore all rooms to the \
-                same time instead, repeat the restore with --to "\(utc(manifest.clock))".
+                Warning: \(stall.describe(since: manifest.clock)). In the rooms and accounts of \
+                the unavailable partitions, all later changes are lost. To restore everything to \
+                the same time instead, repeat the restore with --to "\(utc(manifest.clock))".
                 """
             )
         }
