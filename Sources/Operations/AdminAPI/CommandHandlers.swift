@@ -287,6 +287,8 @@ package struct CommandContext {
     func clusterStatus(_ request: ClusterStatusRequest) throws -> ClusterStatusResponse {
         var status = try view.status(isQuick: request.quick == true)
         status.ldap = ready?.providerSync?.statusText
+        // An unreadable replica must not hide the state of the nodes.
+        status.regions = try? ready.flatMap(RegionReporter.init)?.regions()
         return status
     }
 }

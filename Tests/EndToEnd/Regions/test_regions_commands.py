@@ -74,7 +74,7 @@ def test_status_reports_a_partial_quorum_when_another_region_is_down(context):
     assert status["quorum"] == "partial: 1 of 9 partitions have no quorum (region us)"
     assert "warbler guide RecoverFromRegionLoss" in status["next_step"] and not status["placement"]["goal_met"]
     summary = home.cli("status").stdout
-    assert "no quorum for the rooms of region us" in summary and "quorum lost" not in summary, summary
+    assert "no quorum for region us" in summary and "quorum lost" not in summary, summary
 
 
 @pytest.mark.timeout(400)

@@ -9,7 +9,6 @@ from harness.eventually import eventually
 from harness.groups import COMPANY, assert_members, joined, linked_room, run
 from harness.matrix import Client
 from harness.media_store import Bucket, add_store, wait_for_eviction, wait_for_offload
-from harness.messages import post_file
 from harness.push_gateway import PushGateway
 from harness.refusals import refusal
 from harness.regions import LabelledCluster, account_region
@@ -66,6 +65,11 @@ def download(client, node, uri):
 
 def upload(client, data):
     return client.post("/_matrix/media/v3/upload", data)["content_uri"]
+
+
+def post_file(client, room, data):
+    uri = upload(client, data)
+    return uri, search.send(client, room, "contract", msgtype="m.file", url=uri)
 
 
 def test_groups_add_and_remove_regional_accounts(offices):

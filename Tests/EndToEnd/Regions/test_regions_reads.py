@@ -209,6 +209,8 @@ def test_node_that_is_cut_off_stops_serving_after_the_configured_time(context):
     assert _readiness(mei).json()["reasons"] == ["no_quorum"]
     # The account's partition may have been confirmed slightly later than most others.
     eventually(lambda: mei.connection.request("GET", f"{CLIENT}/sync").status == 503, "the token is refused", 5)
+    status = cluster.wait_until(lambda status: status["regions"][2]["state"] == "autonomy_ended", cluster.nodes["asia1"])
+    assert [region["messages"] for region in status["regions"]] == ["unknown", "unknown", False]
     cluster.heal()
     eventually(lambda: _readiness(mei).status == 200, "the node is ready again")
     eventually(lambda: mei.connection.request("GET", f"{CLIENT}/sync").status == 200, "the token is accepted again")

@@ -23,9 +23,7 @@ extension ReadView {
     package func fallbackKeys(for claim: ClaimKeys) throws -> String {
         try claim.fallbackKeys(in: home(of: claim.userID))
     }
-}
 
-extension StoreView {
     /// Returns the number of undelivered to-device messages between two sets of partitions, up to
     /// `limit`. A request counts once for each recipient. Only local replicas are read.
     package func queuedToDeviceMessages(
@@ -33,6 +31,7 @@ extension StoreView {
         to targets: [PartitionID],
         limit: Int = 10_000
     ) throws -> Int {
+        let (withheld, map) = (store.withheld, store.map)
         var count = 0
         for source in sources where !withheld.contains(source) {
             for target in targets

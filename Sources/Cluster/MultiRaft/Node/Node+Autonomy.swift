@@ -36,12 +36,6 @@ extension Node {
     /// A lag that exceeds every limit.
     private static var unknownLagMilliseconds: UInt64 { 365 * millisecondsPerDay }
 
-    /// Returns the number of users for whom a partition has a pending lock.
-    package func pendingLocks(in queue: PartitionID) throws -> Int {
-        let view = view()
-        return try view.reader(queue).usersWithPendingLocks { view.reader(partition(of: $0)) }.count
-    }
-
     /// Returns the number of a partition's audit entries that have not reached the audit log.
     package func queuedAuditEntries(in partition: PartitionID) throws -> Int {
         let view = view()

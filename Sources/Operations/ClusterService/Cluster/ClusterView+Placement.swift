@@ -25,7 +25,7 @@ extension ClusterView {
         )
     }
 
-    /// Returns the regions whose own rooms have no quorum, in sorted order.
+    /// Returns the regions whose own partitions have no quorum, in sorted order.
     ///
     /// The result is empty if a partition with the control partition's voters has no quorum either,
     /// because that affects all users.

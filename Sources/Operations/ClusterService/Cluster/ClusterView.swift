@@ -39,7 +39,8 @@ package struct ClusterView: Sendable {
     package var links: ClusterLinks { admission.links }
     package var splitBrain: SplitBrainMonitor { admission.splitBrain }
 
-    static var ticksPerSecond: UInt64 { 10 }
+    /// The rate of the ticks in `ClusterStatus`.
+    package static var ticksPerSecond: UInt64 { 10 }
 
     /// A node and its row in the control partition. The node of a single-node server has no row.
     package struct KnownNode {
@@ -240,6 +241,17 @@ package struct ClusterView: Sendable {
         _ nodes: [KnownNode],
         _ upgrade: UpgradeStatus
     ) -> String {
+        if let recovery = try? node.storedView().reader(.control).regionRecovery(),
+            recovery.phase != .complete
+        {
+            let absent = nodes.first {
+                recovery.awaited.contains($0.id) && !clusterStatus.isUp($0.id)
+            }
+            return absent.map {
+                "The recovery of region \(recovery.region) waits for node \($0.name). Start the "
+                    + "node, or remove it if it is permanently lost."
+            } ?? "Wait until the recovery of region \(recovery.region) is complete."
+        }
         if let link = clusterStatus.brokenLink,
             let from = nodes.first(where: { $0.id == link.from }),
             let to = nodes.first(where: { $0.id == link.to })
@@ -252,6 +264,13 @@ package struct ClusterView: Sendable {
             return "Check the network to region \(region), where the nodes may still be running, "
                 + "and start the nodes that are down. If the region is permanently lost, see "
                 + "`warbler guide RecoverFromRegionLoss`."
+        }
+        if !down.isEmpty, clusterStatus.withoutQuorum.contains(.control),
+            let queue = node.lockQueue, queue != .control
+        {
+            return "This region is cut off, probably by a network partition. Repair the network, "
+                + "and see `warbler guide WorkDuringNetworkCut`. If the other nodes are permanently "
+                + "lost, see `warbler guide RecoverFromRegionLoss`."
         }
         if let first = down.first {
             // A node that has not received its own replicas cannot reliably assess the other nodes.

@@ -126,6 +126,7 @@ private struct ClusterPage {
             \(c.header(c.t("Cluster"), subtitle))
             <div id="health">\(c.clusterProblem(status) ?? advice)</div>\(c.stats(tiles))
             <div id="upgrade">\(c.upgradeCard(status.upgrade))</div>
+            <div id="regions">\(c.regionCards(status.regions ?? []))</div>
             \(nodes)\(resourcesCard)\(c.slow("media-store", c.mediaStoreCard))
             \(c.columns([latencyCard, addNodeCard]))
             """

@@ -51,8 +51,9 @@ struct ClusterStatusCommand: ParsableCommand {
             you can roll back, and when the cluster will finalize the upgrade by itself.
 
             If the cluster has a placement policy, "placement" shows whether the survival goal is \
-            met. The quorum is "partial" if only the rooms of regions other than the home region \
-            have no quorum.
+            met. The quorum is "partial" if only the rooms and accounts of regions other than the \
+            home region have no quorum. "Regions" shows what works in each region, what is queued \
+            and what is not backed up. See `warbler guide RegionStatus`.
             """
     )
 
@@ -69,8 +70,16 @@ struct ClusterStatusCommand: ParsableCommand {
 
     func run() throws {
         let request = ClusterStatusRequest(quick: quick ? true : nil)
-        let status = JSONValue(encoding: try node.call(\.clusterStatus, request))
-        node.show(node.json ? status : status.omitting(fields: Self.onlyInJSON))
+        let response = try node.call(\.clusterStatus, request)
+        guard !node.json else { return node.show(response) }
+        var status = JSONValue(encoding: response).omitting(fields: Self.onlyInJSON)
+        // A table of the regions would be too wide.
+        status["regions"] = response.regions.map { regions in
+            .object(
+                regions.map { .init($0.name, JSONValue(encoding: $0).omitting(fields: ["name"])) }
+            )
+        }
+        node.show(status)
     }
 }
 

@@ -129,7 +129,7 @@ struct StatusSummary {
             return up + ", quorum unknown"
         }
         if let regions = cluster.regionsWithoutQuorum {
-            return up + ", no quorum for the rooms of region " + regions.joined(separator: ", ")
+            return up + ", no quorum for region " + regions.joined(separator: ", ")
         }
         guard available == cluster.partitions else { return up + ", quorum lost" }
         let failures = counted(cluster.failureTolerance ?? 0, "more node failure")

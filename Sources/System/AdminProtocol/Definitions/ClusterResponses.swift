@@ -13,6 +13,8 @@ package struct ClusterStatusResponse: Codable, Sendable {
     package let auditLog, nextStep: String
     package let configDifferences: JSONValue
     package let placement: PlacementResponse?
+    /// The state of each region. It is nil without a placement policy, and while the node starts.
+    package var regions: [RegionStatus]?
     package let upgrade: UpgradeResponse
     package let nodes: [NodeResponse]
     /// Whether every partition has a quorum, or nil while the node is receiving its replicas.
