@@ -27,8 +27,11 @@ UPGRADE_SEEDS_PER_TEST = 50
 #: The first node becomes slow after 5 seconds, so 30 seconds include the progress checks.
 SLOW_OPTIONS = ("--slow-nodes", "--minutes", 0.5)
 CONVERSATION_OPTIONS = ("--conversations", "--minutes", 0.5)
+#: A recovery determines the length of its run. Other faults begin only in its first 13 seconds.
+RECOVERY_OPTIONS = ("--region-recovery", "--minutes", 0.3)
 #: The options for the planted bugs in code that only some kinds of cluster run.
 BUG_OPTIONS = {
+    "no-fence": RECOVERY_OPTIONS,
     "own-write-ignored": REGION_OPTIONS,
     "home-ignored": ACCOUNT_OPTIONS,
     "damage-truncated": ("--nodes", 3, "--no-members", "--minutes", 0.5),
@@ -45,7 +48,7 @@ BUG_OPTIONS = {
     "timeout-skips-queue": CONVERSATION_OPTIONS,
 }
 #: The first seed for the bugs that the runs directly after seed 5 do not trigger.
-BUG_SEEDS = {"installation-keeps-sessions": 12}
+BUG_SEEDS = {"installation-keeps-sessions": 12, "no-fence": 17}
 #: The CPU time within which the simulator must find a planted bug.
 DETECTION_SECONDS = 30
 
@@ -158,6 +161,17 @@ def test_simulated_rooms_follow_their_groups(offset, seeds):
 @pytest.mark.parametrize(("offset", "seeds"), [pytest.param(0, 3, marks=pytest.mark.ci), (3, 100)])
 def test_simulated_sync_responses_equal_the_responses_from_rows(offset, seeds):
     run = _simulate("--seed", int(os.environ.get("WARBLER_SEED", 1)) + offset, "--seeds", seeds, *CONVERSATION_OPTIONS)
+    assert run.returncode == 0, _tail(run, 60)
+
+
+@pytest.mark.timeout(900)
+@pytest.mark.parametrize(
+    ("offset", "seeds"), [pytest.param(0, 2, marks=pytest.mark.ci), *((2 + n * 50, 50) for n in range(40))]
+)
+def test_simulated_region_recoveries_keep_all_invariants(offset, seeds):
+    accounts = ["--regional-accounts"] if offset // 100 % 2 == 0 else []
+    first = int(os.environ.get("WARBLER_SEED", 1)) + offset
+    run = _simulate("--seed", first, "--seeds", seeds, *RECOVERY_OPTIONS, *accounts)
     assert run.returncode == 0, _tail(run, 60)
 
 

@@ -37,7 +37,7 @@ extension Simulation {
     /// node has applied the account.
     private func findKey(of number: Int) throws -> Bool {
         let client = population.clients[number]
-        guard client.hasAccount, client.keyID == nil else { return true }
+        guard client.hasAccount, client.syncClient == nil, !client.isSignedOut else { return true }
         for node in nodes {
             guard let process = node.process else { continue }
             let view = process.node.view()
@@ -72,6 +72,7 @@ extension Simulation {
         // Only a node that serves reads can record writes for its local reads. A load balancer
         // avoids an impaired node.
         guard let process = nodes[client.node].process, process.node.impairment == nil,
+            !isAbandoned(nodes[client.node]),
             options.regions == nil || process.readPath != nil
         else {
             let refused = NodeOutput.Outcome(
@@ -169,7 +170,9 @@ extension Simulation {
             population.clients[number].syncClient?.node = node
         }
         guard let syncClient = population.clients[number].syncClient else { return }
-        guard let readPath = nodes[syncClient.node].process?.readPath else {
+        guard let readPath = nodes[syncClient.node].process?.readPath,
+            !isAbandoned(nodes[syncClient.node])
+        else {
             // The node may have been removed permanently.
             if !nodes[syncClient.node].state.isPresent {
                 population.clients[number].syncClient?.node = next(after: syncClient.node)

@@ -30,6 +30,8 @@ extension Simulation {
     func begin(_ fault: Fault) throws {
         // Until the peers have detected a rollback, only they know what the node had acknowledged.
         guard !nodes.contains(where: \.disk.isRolledBack) else { return }
+        // A recovery can end the fault phase early.
+        guard options.recovery == nil || !isHealed else { return }
         let target = victim(of: fault)
         guard !Fault.Kind.upgrading.contains(fault.kind) else {
             return try beginUpgradeFault(fault, preferring: target)
@@ -173,7 +175,7 @@ extension Simulation {
     }
 
     /// Returns the links in both directions between `side` and those of `rest` that are not in it.
-    private func links(between side: [Int], and rest: [Int]) -> [DirectedLink] {
+    func links(between side: [Int], and rest: [Int]) -> [DirectedLink] {
         rest.filter { !side.contains($0) }.flatMap { other in
             side.flatMap { [DirectedLink($0, other), DirectedLink(other, $0)] }
         }

@@ -57,8 +57,8 @@ extension Simulation {
     /// Records which nodes cannot reach a majority of which partitions, ten times per second.
     func sampleConnectivity() {
         events.add(.sampleConnectivity, at: now + Span.milliseconds(100))
-        let responds = nodes.map { node in
-            node.process?.readPath != nil
+        let responds = nodes.enumerated().map { number, node in
+            node.process?.readPath != nil && !mayBeFenced(number)
                 && max(node.pausedUntil, node.schedulerHangsUntil, node.messagesHeldUntil) <= now
         }
         guard responds.contains(false) || network.hasCuts else { return }
@@ -79,8 +79,14 @@ extension Simulation {
                         reached[$0.machine] && ($0.machine != number || $0 == own)
                     }
                 }
-                guard !hasQuorum || !responds[number] else { continue }
-                localReads.recordOutage(of: .init(node: number, slot: slot), at: now)
+                guard !hasQuorum || !responds[number] || histories[slot].isRestarting else {
+                    continue
+                }
+                localReads.recordOutage(
+                    of: .init(node: number, slot: slot),
+                    at: now,
+                    isFenced: recovery.stage == .recovering
+                )
             }
         }
     }

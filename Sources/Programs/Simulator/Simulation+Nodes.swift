@@ -151,6 +151,12 @@ extension Simulation {
     func take(_ output: NodeOutput, from number: Int) throws {
         let node = nodes[number]
         if let failure = output.failure { throw failure }
+        guard !isAbandoned(node) else {
+            for (receiver, message) in output.messages {
+                transmit(message, from: number, to: receiver)
+            }
+            return
+        }
         switch output.serving {
         case .failure(let error)?: throw error
         case .success?:
@@ -193,6 +199,10 @@ extension Simulation {
             try extendReference(slot)
             try references[slot].check(rows: rows, in: layout, at: index, on: node.id)
             node.applied[slot] = index
+            if options.recovery != nil {
+                let replica = LocalReadHistory.Replica(node: number, slot: slot)
+                recovery.applied[replica] = max(recovery.applied[replica] ?? .zero, index)
+            }
             if histories[slot].membersSince != before {
                 note("members of \(partition): \(histories[slot].members)")
                 try checkFilesOfVoters(in: slot)
@@ -258,6 +268,10 @@ extension Simulation {
             nodes[number].slowDiskReportedUntil = now + Span.seconds(10)
         default: break
         }
+        transmit(message, from: number, to: receiver)
+    }
+
+    private func transmit(_ message: PeerMessage, from number: Int, to receiver: NodeID) {
         let target = Int(receiver.raw) - 1
         guard nodes.indices.contains(target) else { return }
         let delays = network.send(from: number, to: target, on: message.lane, at: now)
@@ -268,6 +282,7 @@ extension Simulation {
     }
 
     private func check(_ message: Message, in slot: Int, from node: SimulatedNode) throws {
+        try checkFence(message)
         switch message.kind {
         case .append, .heartbeat, .snapshot:
             let before = histories[slot].leader?.replica

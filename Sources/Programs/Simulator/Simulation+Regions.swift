@@ -8,24 +8,31 @@ import Raft
 extension Simulation {
     /// Adds the remaining nodes, labels all nodes and sets the policy, as an operator would.
     func setUp(_ scenario: RegionScenario) {
-        for number in nodes.indices {
+        for number in 0..<options.nodes {
             let (region, zone) = scenario.labels(of: number)
-            guard number >= options.nodes else {
-                enqueue(.label(region: region, zone: zone), of: number)
-                continue
-            }
-            let name = "n\(nodes[number].id)"
-            let description = NodeDescription(name: name, address: "", region: region, zone: zone)
-            enqueue(.join(description), of: number)
-            install(number, startingAt: Span.seconds(2))
+            enqueue(.label(region: region, zone: zone), of: number)
+        }
+        for number in options.nodes..<scenario.layout.sizes.reduce(0, +) {
+            addToRegion(number, startingAt: Span.seconds(2))
         }
         enqueue(.placement(scenario.policy))
         events.add(.sampleConnectivity, at: now)
     }
 
+    /// Adds a new machine with its labels.
+    func addToRegion(_ number: Int, startingAt start: UInt64) {
+        guard let (region, zone) = options.regions?.labels(of: number) else { return }
+        let name = "n\(nodes[number].id)"
+        enqueue(
+            .join(NodeDescription(name: name, address: "", region: region, zone: zone)),
+            of: number
+        )
+        install(number, startingAt: start)
+    }
+
     /// Moves a client that does not roam back to its own node, so that every region has clients.
     func returnToOwnNode(_ client: Int) {
-        let own = client % nodes.count
+        let own = options.recovery == nil ? client % nodes.count : present[client % present.count]
         guard options.regions != nil, !options.clients.roams, nodes[own].process?.readPath != nil
         else { return }
         population.clients[client].node = own

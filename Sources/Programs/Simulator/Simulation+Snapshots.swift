@@ -15,6 +15,7 @@ extension Simulation {
             let entry = try ApplyInput(observer.entry(seal))
             try references[slot].append(entry)
             try retention.observe(entry)
+            try observeRecovery(in: entry, of: slots.partitions[slot])
             try delayed.observe(entry, at: now)
             try delivery.observe(entry)
             try observeAccounts(in: entry, of: slots.partitions[slot])
@@ -31,6 +32,7 @@ extension Simulation {
 
     /// Checks that a node could start from what is durable on its disk.
     func checkSnapshots(on node: SimulatedNode) throws {
+        guard !isAbandoned(node) else { return }
         if options.upgrades != nil {
             let hasLostData = lastNodeWithLoss.map { nodes[$0].id } == node.id
             try observer.levels.checkLogs(of: node, hasLostData: hasLostData)

@@ -44,22 +44,30 @@ extension Simulation {
             !PartitionFault.isVital(slots.partitions[slot])
                 && histories[slot].leader.map { $0.replica.node != node.id } == true
         }
-        guard let process = node.process, process.readPath != nil, !candidates.isEmpty else {
+        guard node.process?.readPath != nil, !candidates.isEmpty else {
             return
         }
         let slot = candidates[Int(fault.choice >> 48) % candidates.count]
+        guard discardReplica(in: slot, at: number) else { return }
+        activeFaults[fault.number] = .discarded(node: number)
+        events.add(.faultEnds(fault.number), at: now + Span.milliseconds(300))
+    }
+
+    /// Sends a follower a commit index beyond its log. Returns false if that is impossible.
+    func discardReplica(in slot: Int, at number: Int) -> Bool {
+        let node = nodes[number]
         let replica = node.disk.durable[slot].replica
-        guard let leader = histories[slot].leader, replica != .none else { return }
+        guard let process = node.process, let leader = histories[slot].leader, replica != .none
+        else { return false }
         var message = Message(.heartbeat, from: leader.replica, to: replica, term: leader.term)
         message.commit = histories[slot].lastCommitted.advanced(by: 1_000_000)
         process.node.receive(.raft(slots.partitions[slot], message))
         wake(number)
-        note("fault \(fault.number): replica \(replica) of \(slots.partitions[slot]) is discarded")
+        note("replica \(replica) of \(slots.partitions[slot]) is discarded")
         node.discarded = (slot, replica)
         lastNodeWithLoss = number
         report.faults += 1
-        activeFaults[fault.number] = .discarded(node: number)
-        events.add(.faultEnds(fault.number), at: now + Span.milliseconds(300))
+        return true
     }
 
     /// Treats a discarded replica as lost from now on, if the node has had time to record the

@@ -63,6 +63,8 @@ package final class Simulation {
         /// A user types, reads or writes, and the long polls of the readers are checked.
         case conversations
         indirect case upgrade(UpgradeStep)
+        /// A region is lost, recovered or rebuilt.
+        case regionRecovery
         /// Records which nodes are cut off.
         case sampleConnectivity
         /// A stuttering process is stopped again.
@@ -136,6 +138,7 @@ package final class Simulation {
     var lastMove: UInt64 = 0
     /// Whether the voters have met the `region` goal, after which they must keep it.
     var isRegionGoalMet = false
+    var recovery: RecoveryHistory
     var localReads: LocalReadHistory
     var progress = ProgressHistory()
 
@@ -155,6 +158,7 @@ package final class Simulation {
         delayed = DelayedEventHistory(RandomStreams(options.seed, .delayedEvents))
         delivery = DeliveryCursorHistory(RandomStreams(options.seed, .delivery))
         media = MediaStoreHistory(RandomStreams(options.seed, .mediaStore))
+        recovery = RecoveryHistory(random: RandomStreams(options.seed, .regions, 3))
         accounts = AccountHistory(random: RandomStreams(options.seed, .regions, 30))
         let usual = FaultPlan.draw(
             options.faults,
@@ -169,7 +173,7 @@ package final class Simulation {
             RandomStreams(options.seed, .members)
         )
         var planned = usual + changes
-        if options.hasRegionalAccounts {
+        if options.hasRegionalAccounts, options.recovery == nil {
             let random = RandomStreams(options.seed, .regions, 31)
             planned.append(
                 FaultPlan.longCut(number: planned.count + 1, until: faultPhaseEnd, random)
@@ -260,24 +264,27 @@ package final class Simulation {
         }
         if let regions = options.regions { setUp(regions) }
         if options.upgrades != nil { setUpUpgrades() }
-        for fault in faults where !options.without.contains(fault.number) {
+        for fault in faults where options.recovery == nil && !options.without.contains(fault.number)
+        {
             events.add(.faultBegins(fault.number), at: fault.begins)
         }
         for client in population.clients.indices {
             events.add(.client(client), at: Span.seconds(2) + population.pause())
         }
-        for device in devices.all.indices {
+        // The checks of the additional devices and of the delivery cursor allow no lost writes.
+        for device in devices.all.indices where options.recovery == nil {
             events.add(.device(device), at: Span.seconds(3) + devices.pause())
         }
         if options.hasSlowNodes { events.add(.checkProgress, at: 0) }
         if options.rotatesKeys { events.add(.keyRotation, at: Span.seconds(8)) }
         events.add(.retention, at: Span.seconds(4))
         if options.delaysEvents { events.add(.delayedEvents, at: Span.seconds(4)) }
-        events.add(.delivery, at: Span.seconds(4))
+        if options.recovery == nil { events.add(.delivery, at: Span.seconds(4)) }
         if options.managesGroups { events.add(.groups, at: Span.seconds(2)) }
         if options.hasRegionalAccounts { events.add(.accounts, at: Span.seconds(3)) }
         if options.usesMediaStore { events.add(.mediaStore, at: Span.seconds(4)) }
         if options.syncs != nil { events.add(.conversations, at: Span.seconds(2)) }
+        guard options.recovery == nil else { return events.add(.regionRecovery, at: 0) }
         events.add(.heal, at: faultPhaseEnd)
     }
 
@@ -353,6 +360,7 @@ package final class Simulation {
         case .accounts: try raceForAccounts()
         case .conversations: try runConversations()
         case .upgrade(let step): try run(step)
+        case .regionRecovery: try runRegionRecovery()
         case .sampleConnectivity: sampleConnectivity()
         case .stutter(let node, let fault): stutter(node, fault: fault)
         case .checkProgress: try checkProgress()
@@ -497,9 +505,13 @@ package final class Simulation {
             for source in slots.partitions {
                 for (target, last) in try view.reader(source).outboxNumbers() {
                     let rows = view.reader(target)
-                    guard try rows.counter(rows.keys.inboxSequence(source)) == last else {
-                        return false
-                    }
+                    let received = try rows.counter(rows.keys.inboxSequence(source))
+                    if received == last { continue }
+                    // Lost entries may have sent later messages, or received the last ones.
+                    let sender = view.reader(source)
+                    guard recovery.restarted.contains(received > last ? source : target),
+                        try received > last || sender[sender.keys.outboxRow(target, last)] == nil
+                    else { return false }
                 }
             }
             return true

@@ -23,6 +23,8 @@ package struct SimulationOptions: Sendable {
     var members = MemberPlan.Settings()
     /// The regions of the nodes, or nil for a cluster without labels and without a policy.
     private(set) var regions: RegionScenario?
+    /// The recovery of a region that the run simulates, if any.
+    private(set) var recovery: RecoveryScenario?
     /// The upgrade that the run simulates, or nil if all nodes keep the current release.
     private(set) var upgrades: UpgradeScenario?
     /// The settings of the long polls, or nil for a run without conversations.
@@ -148,6 +150,27 @@ package struct SimulationOptions: Sendable {
         }
     }
 
+    /// Turns the run into one in which a region is lost and recovered.
+    ///
+    /// - Parameter layout: `3+3` or `3+3+1`, or nil to draw it from the seed.
+    package mutating func useRegionRecovery(_ layout: RegionLayout? = nil) {
+        var random = RandomStreams(seed, .regions, 2)
+        let drawn: RegionLayout =
+            random.happens(.perMille(400)) ? .threeThreeAndOne : .threeAndThree
+        useRegions(layout ?? drawn)
+        guard let plan = regions.map({ RecoveryScenario($0, &random) }) else { return }
+        recovery = plan
+        if plan.rebuilds { regions?.addSpares(in: plan.region) }
+        partitions = plan.region < 2 ? 4 : 6
+        // The loss of the region is the only loss of data, and no outage moves a vote into it.
+        faults.kinds = [
+            .crash, .crash, .isolation, .pause, .slowDisk, .clockSkew, .slowLinks, .leaderChurn,
+            .delayedMessages, .brokenLink,
+        ]
+        awaySeconds = 600
+        (lifetimeMilliseconds, delaysEvents) = (nil, false)
+    }
+
     /// Stores accounts in their regions, and adds a long cut. Unless the run has regions already,
     /// most seeds get two regions that can both work alone.
     package mutating func useRegionalAccounts() {
@@ -184,7 +207,7 @@ extension SimulationOptions: CustomStringConvertible {
     package var description: String {
         let kinds = Fault.Kind.allCases.filter(faults.kinds.contains).map { "\($0)" }
             .joined(separator: " ")
-        let location = regions.map { "\($0); " } ?? ""
+        let location = (regions.map { "\($0); " } ?? "") + (recovery.map { "\($0); " } ?? "")
         return """
             seed \(seed): \(location)\(seconds) s, \(nodes) nodes, \(partitions) partitions, \
             \(clients.clients) clients\(members.isOn ? ", \(members.nodes) target nodes" : "")\

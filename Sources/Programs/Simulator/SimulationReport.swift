@@ -12,6 +12,8 @@ package struct SimulationReport: Sendable {
     /// The number of acknowledged writes to the rooms of a region.
     package var regionalWrites = 0
     package var lostRegions = 0
+    /// The number of acknowledged writes that the recovery of a region abandoned.
+    package var lostWrites = 0
     /// The number of progress checks while a node was slow and a majority was healthy.
     package var slowNodeChecks = 0
     /// The number of committed entries in the data partitions.
@@ -71,6 +73,7 @@ package struct SimulationReport: Sendable {
         sum.localReads += other.localReads
         sum.regionalWrites += other.regionalWrites
         sum.slowNodeChecks += other.slowNodeChecks
+        sum.lostWrites += other.lostWrites
         sum.lostRegions += other.lostRegions
         sum.dataEntries += other.dataEntries
         sum.snapshots += other.snapshots

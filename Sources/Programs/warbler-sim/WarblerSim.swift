@@ -52,6 +52,9 @@ struct WarblerSim: ParsableCommand {
     )
     var layout: String?
 
+    @Flag(help: "Lose a region, recover it while the others keep serving, and rebuild it.")
+    var regionRecovery = false
+
     @Flag(help: "Upgrade and downgrade nodes at random. Only test builds have a second release.")
     var upgrades = false
 
@@ -121,7 +124,19 @@ struct WarblerSim: ParsableCommand {
         if let nodes, ![1, 3, 5].contains(nodes) {
             throw ValidationError("--nodes must be 1, 3 or 5")
         }
-        if let layout, !regions || RegionLayout(rawValue: layout) == nil {
+        let excluded = [
+            upgrades, slowNodes, changedRows, groups, conversations, mediaStore, nodes != nil,
+            members != nil,
+        ]
+        guard
+            !regionRecovery || (!excluded.contains(true) && [nil, "3+3", "3+3+1"].contains(layout))
+        else {
+            throw ValidationError(
+                "--region-recovery can be combined only with --regional-accounts, --key-rotation "
+                    + "and the layouts 3+3 and 3+3+1"
+            )
+        }
+        if let layout, !(regions || regionRecovery) || RegionLayout(rawValue: layout) == nil {
             throw ValidationError(
                 "--layout requires --regions, and must be 3+3, 3+1, 1+1+1, 2+2+1, 3+1+1 or 3+3+1"
             )
@@ -206,6 +221,14 @@ struct WarblerSim: ParsableCommand {
         }
         let spent = processorTime() - began
         printLine(summary(of: total, seconds: spent))
+        if regionRecovery {
+            printLine(
+                "with recoveries: \(total.lostRegions) regions, \(total.lostWrites) lost writes"
+            )
+            guard total.lostWrites < Int(seeds) else { return }
+            printLine("Too little activity: a run must average at least 1 lost write.")
+            throw ExitCode(2)
+        }
         if regionalAccounts {
             printLine("with regional accounts: \(total.regionalAccounts) accounts in regions")
             guard total.regionalAccounts < 2 * Int(seeds) else { return }
@@ -290,6 +313,9 @@ struct WarblerSim: ParsableCommand {
         if let nodes { options.nodes = nodes }
         if let members { options.changeMembers(members) }
         if regions { options.useRegions(layout.flatMap { RegionLayout(rawValue: $0) }) }
+        if regionRecovery {
+            options.useRegionRecovery(layout.flatMap { RegionLayout(rawValue: $0) })
+        }
         if slowNodes { options.useSlowNodes() }
         if changedRows { options.useChangedRows() }
         if conversations { options.useConversations() }
@@ -305,6 +331,7 @@ struct WarblerSim: ParsableCommand {
         var text = nodes.map { " --nodes \($0)" } ?? ""
         if let members { text += members ? " --members" : " --no-members" }
         if regions { text += " --regions" }
+        if regionRecovery { text += " --region-recovery" }
         if upgrades { text += " --upgrades" }
         if slowNodes { text += " --slow-nodes" }
         if changedRows { text += " --changed-rows" }

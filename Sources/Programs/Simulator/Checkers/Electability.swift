@@ -10,6 +10,7 @@ extension ReplicaHistory {
     /// Otherwise a single power failure could lose acknowledged writes.
     func checkElectable(_ disks: [DurableLog]) throws(Violation) {
         guard let last = committed.last else { return }
+        let disks = fenced.isEmpty ? disks : disks.filter { !fenced.contains($0.replica) }
         for candidate in disks where !candidate.holds(last, at: lastCommitted) {
             // The candidate would start with this configuration. Every replica whose log is no
             // newer would vote for it.

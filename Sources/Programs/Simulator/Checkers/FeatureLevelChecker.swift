@@ -12,7 +12,7 @@ struct FeatureLevelChecker {
     /// The highest level that a stored entry sets, whether or not that entry is committed.
     private var proposedLevel = FeatureLevel.latest
     /// The nodes that have been added and not removed.
-    private var members: Set<NodeID>
+    private(set) var members: Set<NodeID>
 
     init(initialNodes: Int, level: FeatureLevel) {
         self.level = level

@@ -38,14 +38,16 @@ extension Simulation {
                     case .outboxReceived(let message):
                         let pair = Pair(PartitionID(message.source), partition)
                         let expected = received[pair, default: 0] + 1
-                        guard message.sequence == expected else {
+                        let maySkip = !recovery.restarted.isDisjoint(with: [pair.source, partition])
+                        guard maySkip ? message.sequence >= expected : message.sequence == expected
+                        else {
                             throw Violation(
                                 "outbox messages arrive once and in order",
                                 "\(partition) applied message \(message.sequence) from "
                                     + "\(message.source), but expected \(expected)"
                             )
                         }
-                        received[pair] = expected
+                        received[pair] = message.sequence
                     default: break
                     }
                 }
@@ -53,7 +55,8 @@ extension Simulation {
             try check(results, of: partition)
         }
         try checkAuditEntries()
-        for (pair, count) in received where count > queued[pair, default: 0] {
+        for (pair, count) in received
+        where count > queued[pair, default: 0] && !recovery.restarted.contains(pair.source) {
             throw Violation(
                 "only queued outbox messages are applied",
                 "\(pair.target) applied \(count) messages from \(pair.source), which queued "

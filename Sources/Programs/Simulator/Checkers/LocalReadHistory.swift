@@ -34,6 +34,14 @@ struct LocalReadHistory {
         acknowledged[replica.slot].append((time, index))
     }
 
+    /// Forgets the writes that were lost with a region.
+    mutating func forgetWrites(in slot: Int, after end: LogIndex) {
+        acknowledged[slot].removeAll { $0.index > end }
+        for (replica, writes) in ownWrites where replica.slot == slot {
+            ownWrites[replica] = writes.mapValues { min($0, end) }
+        }
+    }
+
     func lastWrite(by client: Int, at replica: Replica) -> LogIndex {
         ownWrites[replica]?[client] ?? .zero
     }
@@ -44,9 +52,12 @@ struct LocalReadHistory {
     }
 
     /// Records that the replica's node cannot reach a majority of the partition's voters.
-    mutating func recordOutage(of replica: Replica, at time: UInt64) {
+    ///
+    /// - Parameter isFenced: Whether a fence can reveal the outage, without any timeout.
+    mutating func recordOutage(of replica: Replica, at time: UInt64, isFenced: Bool) {
         let since = outages[replica].flatMap { $0.contains(time) ? $0.lowerBound : nil }
-        outages[replica] = (since ?? time)...(time + Self.reconnectionTime)
+        let start = min(since ?? time, isFenced ? time - Self.cutOffDelay : time)
+        outages[replica] = start...(time + Self.reconnectionTime)
     }
 
     /// Returns whether the node may have considered itself cut off at some time in `period`.

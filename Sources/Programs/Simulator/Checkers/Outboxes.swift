@@ -56,8 +56,10 @@ struct OutboxHistory {
     func check(_ settled: Settlement, against target: ReplicaHistory) throws(Violation) {
         let route = Route(source: settled.source, target: settled.target)
         let isCommitted = receipts[route]?.reversed().contains { receipt in
-            receipt.sequence >= settled.upTo && receipt.index <= target.lastCommitted
-                && target.committed[Int(receipt.index.raw) - 1] == receipt.seal
+            guard receipt.sequence >= settled.upTo else { return false }
+            return target.abandoned.contains(receipt.seal)
+                || receipt.index <= target.lastCommitted
+                    && target.committed[Int(receipt.index.raw) - 1] == receipt.seal
         }
         guard isCommitted != true else { return }
         throw Violation(
@@ -72,6 +74,8 @@ extension Simulation {
     /// Checks the new settlements after a disk has been synced.
     func checkOutboxes() throws(Violation) {
         for settled in observer.outboxes.takeSettlements() {
+            // The entries that a fenced region commits are not observed.
+            if recovery.restarted.isSuperset(of: [settled.source, settled.target]) { continue }
             try observer.outboxes.check(settled, against: histories[slots[settled.target]])
         }
     }

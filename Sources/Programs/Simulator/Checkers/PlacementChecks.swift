@@ -13,6 +13,7 @@ extension Simulation {
 
     /// The first difference between the current and the expected placement, or nil.
     var placementProblem: String? {
+        guard options.recovery == nil else { return regionalVoterProblem }
         var groups: [PlacementChecker.Group] = []
         for history in histories {
             let members = history.members
@@ -57,7 +58,8 @@ extension Simulation {
     /// down. Together with the check that a majority stores each committed entry, this shows that
     /// no entry depends on one region.
     func checkRegionGoal() throws(Violation) {
-        guard let scenario = options.regions, scenario.layout.goal != .zone else { return }
+        guard let scenario = options.regions, scenario.layout.goal != .zone, options.recovery == nil
+        else { return }
         let exposed = histories.first { history in
             guard !scenario.isConfined(history.partition, in: map) else { return false }
             return [history.members.voters, history.members.outgoingVoters].contains {

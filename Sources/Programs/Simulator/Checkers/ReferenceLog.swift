@@ -58,6 +58,15 @@ struct ReferenceLog {
         }
     }
 
+    /// Removes the entries after `end`, which were lost with a region.
+    mutating func truncate(after end: LogIndex) throws {
+        var shorter = ReferenceLog(space.partition, layouts: rows.map(\.projector.layout))
+        for entry in entries.prefix(Int(end.raw)) { try shorter.append(entry) }
+        // A survivor may have installed a Raft snapshot without the entry that sealed it.
+        shorter.sealed = sealed.filter { $0.key <= end }
+        self = shorter
+    }
+
     /// Checks the digest of a replica's rows.
     func check(
         rows digest: UInt64,

@@ -29,6 +29,12 @@ struct ReplicaHistory {
     /// The last disk that lost data, as it was before the loss. Its acknowledgements may still be
     /// in flight, and the leader will count them.
     private var lost: DurableLog?
+    /// Whether the group has lost its quorum with a region, and no restart entry is committed yet.
+    private(set) var isRestarting = false
+    /// The committed entries that no survivor of a lost region had applied.
+    private(set) var abandoned: [EntryFingerprint] = []
+    /// The replicas of lost regions.
+    private(set) var fenced: Set<ReplicaID> = []
 
     init(_ partition: PartitionID) { self.partition = partition }
 
@@ -61,6 +67,19 @@ struct ReplicaHistory {
     /// Returns whether the selected replicas could have committed the latest entries.
     func couldCommit(among isSelected: (ReplicaID) -> Bool) -> Bool {
         groups.suffix(2).contains { $0.members.isMajority(isSelected) }
+    }
+
+    /// Forgets the entries after `end`, and everything else that only lost machines know.
+    mutating func beginRestart(after end: LogIndex, survivors: [Int]) {
+        isRestarting = true
+        fenced.formUnion(votes.keys.filter { !survivors.contains($0.machine) })
+        abandoned += committed.dropFirst(Int(end.raw))
+        committed.removeSubrange(Int(end.raw)...)
+        groups.removeAll { $0.since > end }
+        rows = rows.mapValues { $0.filter { $0.key <= end } }
+        leaders = leaders.filter { survivors.contains($0.value.machine) }
+        // The survivors report their closed timestamps again.
+        (leader, announced, closed) = (nil, end, ClosedTimestampChecker())
     }
 
     // MARK: What nodes say
@@ -217,7 +236,8 @@ struct ReplicaHistory {
             }
             if let group = disks[own].groups.first(where: { $0.since == next }) {
                 // An even number of voters tolerates no more failures than the odd number below it.
-                guard [1, 3, 5].contains(group.members.voters.count) else {
+                // Only two replicas may have survived the loss of a region.
+                guard [fenced.isEmpty ? 1 : 2, 3, 5].contains(group.members.voters.count) else {
                     throw Violation(
                         "a partition has 1, 3 or 5 voters",
                         "entry \(next) of \(partition) sets the members to \(group.members)"
@@ -227,7 +247,15 @@ struct ReplicaHistory {
             }
             let holders = (disks + (lost.map { [$0] } ?? [])).filter { $0[next] == seal }
                 .map(\.replica)
-            guard deciding(on: next).contains(where: { $0.isMajority(holders.contains) }) else {
+            // The restart entry commits the entries before it, and needs all survivors.
+            let isDurable =
+                seal.isRestart
+                ? members.members.allSatisfy {
+                    holders.contains($0) || fenced.contains($0) || $0 == lost?.replica
+                }
+                : isRestarting || deciding(on: next).contains { $0.isMajority(holders.contains) }
+            if seal.isRestart { isRestarting = false }
+            guard isDurable else {
                 throw Violation(
                     "committed entries are durable on a majority",
                     "node \(node) applied \(next) of \(partition), stored only by \(holders); the "

@@ -17,6 +17,8 @@ struct Client {
     var keyID: UInt64?
     /// Whether the creation of the account was acknowledged.
     var hasAccount = false
+    /// Whether the recovery of a region has removed the device, and the user must log in again.
+    var isSignedOut = false
     /// The start of the last acknowledged key upload, after which other users' copies may be stale.
     /// Nil before the first upload.
     var keysSince: UInt64?
@@ -56,6 +58,7 @@ struct Client {
 
     enum Goal: Hashable {
         case account
+        case login
         case alias(RoomAlias)
         case room(Int)
         case join(Int)
@@ -104,6 +107,7 @@ struct Client {
 
 /// A command that was acknowledged to a client, kept for the final checks.
 struct AcknowledgedCommand {
+    let client: Int
     let command: CommandID
     let goal: Client.Goal
     let partition: PartitionID

@@ -104,6 +104,7 @@ struct Population {
             trusted: "\(AuditedActions.prefix)\(client.number)-\(client.operationCount):sim.example"
         )
         guard client.keyID != nil else { return .account }
+        guard !client.isSignedOut else { return .login }
         let open = rooms.indices.filter { rooms[$0].isOpen && !client.rooms.contains($0) }
         if client.rooms.isEmpty || random.happens(.perMille(30)) {
             if let room = open.first, random.happens(.perMille(700)) { return .join(room) }
@@ -156,18 +157,20 @@ struct Population {
         of client: Client
     ) -> (Command.Action, PartitionID) {
         let home = partition(of: client.user)
+        let device = AddDevice(
+            userID: client.user,
+            deviceID: client.device,
+            tokenMAC: Array(client.device.utf8),
+            displayName: nil
+        )
         switch goal {
+        case .login: return (.addDevice(device), home)
         case .account:
             let account = CreateAccount(
                 userID: client.user,
                 passwordHash: "$hash",
                 isAdministrator: false,
-                device: AddDevice(
-                    userID: client.user,
-                    deviceID: client.device,
-                    tokenMAC: Array(client.device.utf8),
-                    displayName: nil
-                )
+                device: device
             )
             return (.createAccount(account), home)
         case .alias(let name):
@@ -295,6 +298,31 @@ struct Population {
         )
     }
 
+    // MARK: Lost regions
+
+    /// Forgets the acknowledged commands that a partition has lost, and returns their number.
+    mutating func forgetWrites(in partition: PartitionID, except kept: Set<CommandID>) -> Int {
+        func isLost(_ write: AcknowledgedCommand) -> Bool {
+            write.partition == partition && !kept.contains(write.command)
+        }
+        let lost = acknowledged.filter(isLost)
+        acknowledged.removeAll(where: isLost)
+        for write in lost {
+            if case .room(let room) = write.goal { rooms[room].isOpen = false }
+            clients[write.client].rooms.removeAll { [.room($0), .join($0)].contains(write.goal) }
+        }
+        return lost.count
+    }
+
+    /// Forgets a client's device, and the to-device messages from and to it.
+    mutating func signOut(_ number: Int) {
+        clients[number].isSignedOut = true
+        clients[number].syncClient = nil
+        clients[number].keysSince = nil
+        toDeviceMessages[number] = nil
+        for other in clients.indices { toDeviceMessages[other]?[clients[number].user] = nil }
+    }
+
     // MARK: Answers
 
     /// Records the result of a completed operation.
@@ -308,6 +336,7 @@ struct Population {
         if result != .text("{}") {
             acknowledged.append(
                 AcknowledgedCommand(
+                    client: number,
                     command: operation.command.id,
                     goal: operation.goal,
                     partition: operation.partition,
@@ -322,6 +351,7 @@ struct Population {
             rooms[room].isOpen = true
             clients[number].rooms.append(room)
         case .join(let room): clients[number].rooms.append(room)
+        case .login: clients[number].isSignedOut = false
         case .account: clients[number].hasAccount = true
         case .keys: clients[number].keysSince = operation.began
         case .toDeviceMessage(let other, let toDevice):

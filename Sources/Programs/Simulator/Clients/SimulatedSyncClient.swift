@@ -48,6 +48,9 @@ struct SimulatedSyncClient {
         ownWrites.add(write, began: began, origin: origin, rooms)
     }
 
+    /// Stops expecting the earlier writes, which may have been lost with a region.
+    mutating func forgetOwnWrites() { ownWrites = OwnWrites() }
+
     /// Processes a `/sync` response body.
     mutating func receive(_ body: [UInt8], at time: UInt64) throws {
         let response = try JSONDocument(parsing: body).root

@@ -12,6 +12,8 @@ struct EntryFingerprint: Equatable {
     let chain: Digest
     /// The timestamp of the entry's facts, or nil if it has none.
     let clock: HybridTimestamp?
+    /// Whether the entry restarts its group after the loss of a region.
+    let isRestart: Bool
 }
 
 /// A model of one partition's log on one node's disk, built from all synced writes. Checkers use it
@@ -160,7 +162,8 @@ struct RecordRow {
         seal = EntryFingerprint(
             term: header.term,
             chain: chain,
-            clock: hasFacts ? header.clock : nil
+            clock: hasFacts ? header.clock : nil,
+            isRestart: header.kind == .timelineStarted && header.index > LogIndex(1)
         )
         self.header = header
         self.body = body

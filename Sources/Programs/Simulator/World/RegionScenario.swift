@@ -35,7 +35,7 @@ struct RegionScenario: Sendable {
 
     let layout: RegionLayout
     /// The region of each node.
-    let regions: [Int]
+    private(set) var regions: [Int]
     let home: Int
     /// The round-trip times between the regions 0 and 1, 0 and 2, and 1 and 2, in milliseconds.
     private let roundTrips: [UInt64]
@@ -63,6 +63,9 @@ struct RegionScenario: Sendable {
         ])
         losesRegion = random.happens(.perMille(400)) && layout.goal == .region
     }
+
+    /// Adds three machines that can replace the nodes of a region.
+    mutating func addSpares(in region: Int) { regions += [region, region, region] }
 
     var policy: PlacementPolicy { PlacementPolicy(homeRegion: Self.names[home], goal: layout.goal) }
 
