@@ -5,7 +5,6 @@ WARBLER_ROLLOUT_SIZE selects other numbers of users, groups and devices, such as
 
 import json
 import os
-import subprocess
 import sys
 from concurrent.futures import ThreadPoolExecutor
 
@@ -13,6 +12,7 @@ import pytest
 
 from harness import element_web
 from harness.admin_commands import cli_json
+from harness.apps import App
 from harness.browser import Browser
 from harness.checkout import ROOT
 from harness.console import CONSOLE, ConsoleCluster
@@ -43,22 +43,6 @@ API = "/_matrix/client/v3"
 
 def user_id(name):
     return f"@{name}:{SERVER_NAME}"
-
-
-class App:
-    """A running SDK, which performs the steps that its program in Tests/Support/clients defines."""
-
-    def __init__(self, context, command, environment):
-        pipes = {"stdin": subprocess.PIPE, "stdout": subprocess.PIPE, "stderr": subprocess.STDOUT}
-        self.process = context.cleanup.enter_context(subprocess.Popen(command, env=environment, text=True, **pipes))
-        context.cleanup.callback(self.process.kill)
-
-    def __call__(self, *step):
-        print(json.dumps(step), file=self.process.stdin, flush=True)
-        output = ""
-        while (line := self.process.stdout.readline()) != "done\n":
-            assert line, f"{step} failed:\n{output[-4_000:]}"
-            output += line
 
 
 class Organisation:

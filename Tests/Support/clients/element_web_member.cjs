@@ -1,15 +1,16 @@
 // A device with the engine of Element Web that never joins or leaves a room by itself.
 //
-//     node element_web_member.cjs ENGINE URL USER PASSWORD
+//     node element_web_member.cjs ENGINE URL USER PASSWORD [--expiring]
 //
-// Reads one step per line as a JSON array, and prints "done" after each step.
+// Reads one step per line as a JSON array, and prints "done" and the result after each step.
+// With --expiring, the device uses a refresh token.
 
 const fs = require("fs");
 const path = require("path");
 const readline = require("readline");
 const sdk = require("./element_web_sdk.cjs");
 
-const [ENGINE, baseUrl, user, password] = process.argv.slice(2);
+const [ENGINE, baseUrl, user, password, option] = process.argv.slice(2);
 
 async function until(holds) {
     for (let turn = 0; !(await holds()); turn++) {
@@ -22,10 +23,18 @@ async function main() {
     globalThis.Olm = require(path.join(ENGINE, "olm/olm.js"));
     await Olm.init({ wasmBinary: fs.readFileSync(path.join(ENGINE, "olm/olm.wasm")) });
     const identifier = { type: "m.id.user", user };
-    const login = await sdk.createClient({ baseUrl }).login("m.login.password", { identifier, password });
+    const request = { identifier, password, refresh_token: option === "--expiring" };
+    const login = await sdk.createClient({ baseUrl }).login("m.login.password", request);
+    const refreshes = {};
     const client = sdk.createClient({
         baseUrl,
         accessToken: login.access_token,
+        refreshToken: login.refresh_token,
+        tokenRefreshFunction: async (token) => {
+            // Concurrent requests share one refresh.
+            const tokens = await (refreshes[token] ??= sdk.createClient({ baseUrl }).refreshToken(token));
+            return { accessToken: tokens.access_token, refreshToken: tokens.refresh_token };
+        },
         userId: login.user_id,
         deviceId: login.device_id,
         store: new sdk.MemoryStore(),
@@ -39,13 +48,15 @@ async function main() {
     const steps = {
         shows: (names) => until(() => `${joined().map((room) => room.name).sort()}` === `${names}`),
         sees: (room, member) => until(() => client.getRoom(room).getMember(member)?.membership === "join"),
+        token: () => client.getAccessToken(),
+        rotates: (room) => client.getCrypto().forceDiscardSession(room),
+        uploads: async (text) => (await client.uploadContent(text, { type: "text/plain" })).content_uri,
         sends: (room, text) => client.sendTextMessage(room, text),
         reads: (room, text) => until(() => events(room).some((event) => event.getContent().body === text)),
     };
     for await (const line of readline.createInterface({ input: process.stdin })) {
         const [step, ...values] = JSON.parse(line);
-        await steps[step](...values);
-        console.log("done");
+        console.log("done", JSON.stringify((await steps[step](...values)) ?? null));
     }
 }
 

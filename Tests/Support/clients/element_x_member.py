@@ -1,19 +1,30 @@
 """A device with the engine of Element X that never joins or leaves a room by itself.
 
-    element_x_member.py FOLDER URL USER PASSWORD
+    element_x_member.py FOLDER URL USER PASSWORD [--expiring | --unsigned]
 
-Reads one step per line as a JSON array, and prints "done" after each step.
+Reads one step per line as a JSON array, and prints "done" and the result after each step. With --expiring, the device
+uses a refresh token. With --unsigned, it is a further device that the user does not verify.
 """
 
 import asyncio
 import json
 import os
 import sys
+import urllib.request
 
 import matrix_sdk_python as sdk
 from element_x_screen import Screen, until
 
-FOLDER, URL, USER, PASSWORD = sys.argv[1:]
+FOLDER, URL, USER, PASSWORD, *OPTIONS = sys.argv[1:]
+
+
+def expiring_session():
+    """Logs in without the engine, whose password login does not request a refresh token."""
+    body = json.dumps({"type": "m.login.password", "user": USER, "password": PASSWORD, "refresh_token": True})
+    opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
+    login = json.load(opener.open(f"{URL}/_matrix/client/v3/login", body.encode()))
+    fields = {name: login[name] for name in ("access_token", "refresh_token", "user_id", "device_id")}
+    return sdk.Session(**fields, homeserver_url=URL, oauth_data=None, sliding_sync_version=sdk.SlidingSyncVersion.NATIVE)
 
 
 async def main():
@@ -27,10 +38,15 @@ async def main():
         .auto_enable_cross_signing(True)
         .build()
     )
-    await client.login(USER, PASSWORD, "Element X", None)
+    if "--expiring" in OPTIONS:
+        await client.restore_session(expiring_session())
+    else:
+        await client.login(USER, PASSWORD, "Element X", None)
     syncs = await client.sync_service().finish()
     await syncs.start()
-    await until("the device is signed", lambda: client.encryption().verification_state() == sdk.VerificationState.VERIFIED)
+    if "--unsigned" not in OPTIONS:
+        state = client.encryption().verification_state
+        await until("the device is signed", lambda: state() == sdk.VerificationState.VERIFIED)
 
     def joined():
         return sorted(room.display_name() or "" for room in client.rooms() if room.membership() == sdk.Membership.JOINED)
@@ -44,13 +60,24 @@ async def main():
     async def reads(room, text):
         timeline, screen = await client.get_room(room).timeline(), Screen()
         listening = await timeline.add_listener(screen)
+        # After a burst of events, a sync contains only the last ones.
+        await timeline.paginate_backwards(20)
         await until(f"the room shows {text}", lambda: screen.shows(text))
         listening.cancel()
 
+    async def token():
+        return client.session().access_token
+
+    async def rotates(room):
+        await client.get_room(room).discard_room_key()
+
+    async def uploads(text):
+        return await client.upload_media("text/plain", text.encode(), None)
+
+    steps = {step.__name__: step for step in (shows, sends, reads, token, rotates, uploads)}
     while line := await asyncio.to_thread(sys.stdin.readline):
         step, *values = json.loads(line)
-        await {"shows": shows, "sends": sends, "reads": reads}[step](*values)
-        print("done", flush=True)
+        print("done", json.dumps(await steps[step](*values)), flush=True)
     os._exit(0)
 
 
