@@ -58,6 +58,7 @@ extension Simulation {
 
     /// Sends the next attempt of an operation to a node.
     private func send(_ number: Int, after delay: UInt64 = 0) throws {
+        guard try !claimLocally(number) else { return }
         population.clients[number].startAttempt()
         guard let operation = population.clients[number].operation else { return }
         events.add(
@@ -124,6 +125,7 @@ extension Simulation {
                 try readBack(operation, at: index, by: number)
             }
             try checkKeys(operation, answer)
+            if case .queueToDevice = operation.command.action { report.queuedToDevice += 1 }
             expect(operation, answer, of: number)
             report.requests += 1
             if options.clients.roams { switchNode(number) }

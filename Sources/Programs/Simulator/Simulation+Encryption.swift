@@ -1,10 +1,32 @@
 import Homeserver
 import MatrixModel
+import MultiRaft
 import Primitives
+import Projections
 
 /// Checks of the guarantees on which end-to-end encryption relies. A violation would leave a user
 /// unable to decrypt a message.
 extension Simulation {
+    /// Completes a claim from the local replica if the client's node is cut off from the owner's
+    /// region, as the gateway does. Returns whether it did.
+    func claimLocally(_ number: Int) throws -> Bool {
+        let client = population.clients[number]
+        guard let operation = client.operation,
+            case .claimKeys(let claim) = operation.command.action,
+            map.areDistant(operation.partition, partition(of: client.user)),
+            let node = nodes[client.node].process?.node,
+            node.unreachablePartitions.contains(operation.partition),
+            !node.view().withheld.contains(operation.partition)
+        else { return false }
+        try checkKeys(
+            operation,
+            .text(claim.fallbackKeys(in: node.view().reader(operation.partition)))
+        )
+        population.clients[number].operation = nil
+        events.add(.client(number), at: now + population.pause())
+        return true
+    }
+
     /// Checks that a completed claim did not return a one-time key that was claimed before.
     func checkKeys(_ operation: Client.ClientOperation, _ result: CommandResult) throws {
         guard case .claim(let other) = operation.goal, case .text(let text) = result else { return }

@@ -35,6 +35,8 @@ package struct SimulationReport: Sendable {
     package var offloadedFiles = 0
     /// The number of accounts that were created in partitions of regions.
     package var regionalAccounts = 0
+    /// The number of to-device messages that were queued for another region.
+    package var queuedToDevice = 0
     /// The activity of the long polls in a run with conversations.
     package var syncActivity: [SyncActivity: Int] = [:]
     package var upgradeEvents: [UpgradeEvent: Int] = [:]
@@ -85,6 +87,7 @@ package struct SimulationReport: Sendable {
         sum.groupRemovals += other.groupRemovals
         sum.offloadedFiles += other.offloadedFiles
         sum.regionalAccounts += other.regionalAccounts
+        sum.queuedToDevice += other.queuedToDevice
         sum.syncActivity.merge(other.syncActivity, uniquingKeysWith: +)
         sum.upgradeEvents.merge(other.upgradeEvents, uniquingKeysWith: +)
         sum.settledAfter = max(one.settledAfter, other.settledAfter)

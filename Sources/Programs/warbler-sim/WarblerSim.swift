@@ -231,8 +231,9 @@ struct WarblerSim: ParsableCommand {
         }
         if regionalAccounts {
             printLine("with regional accounts: \(total.regionalAccounts) accounts in regions")
-            guard total.regionalAccounts < 2 * Int(seeds) else { return }
-            printLine("Too little activity: a run must average at least 2 regional accounts.")
+            printLine("\(total.queuedToDevice) to-device messages between regions")
+            guard min(total.regionalAccounts, total.queuedToDevice) < 2 * Int(seeds) else { return }
+            printLine("Too little activity: a run must average at least 2 of each.")
             throw ExitCode(2)
         }
         if mediaStore {

@@ -115,7 +115,10 @@ struct Population {
             }
             if !open.isEmpty { return .join(random.one(of: open)) }
         }
-        switch random.below(100) as Int {
+        // With regional accounts, key sharing is frequent enough to fill the queues during a cut.
+        let sharesKeys = !homes.isEmpty && random.happens(.perMille(400))
+        if sharesKeys, client.keysSince == nil { return .keys }
+        switch sharesKeys ? 22 : random.below(100) as Int {
         case 0..<6: return .alias(name)
         case 6..<9: return .profile
         case 9..<18: return .accountData
@@ -238,7 +241,10 @@ struct Population {
                     )
                 ]
             )
-            return (.sendToDevice(toDevice), partition(of: toDevice.target))
+            let target = partition(of: toDevice.target)
+            guard map.areDistant(home, target) else { return (.sendToDevice(toDevice), target) }
+            let queued = QueueToDevice(toDevice, for: target, keyID: clients[other].keyID ?? 0)
+            return (.queueToDevice(queued), home)
         }
     }
 
