@@ -52,6 +52,7 @@ package final class ReadService: Sendable {
     let freshness: ReplicaFreshness
     /// The search index, or nil while the node has none.
     let searchIndex = Mutex<SearchIndex?>(nil)
+    let restartHistory = Mutex(RestartHistory())
     let localReads = Mutex(LocalReadPolicy())
     private let isAlwaysCurrent: @Sendable () -> Bool
     /// The presence state, or nil if presence is disabled.
@@ -224,7 +225,12 @@ package final class ReadService: Sendable {
             catchUp(partitions, consistency) { continuation.resume(returning: $0) }
         }
         if let error { throw error }
-        return view()
+        let view = view()
+        // A closed partition may still lack a lock, a logout or a legal hold.
+        if consistency == .linearizable, try partitions.contains(where: view.isClosed) {
+            throw NodeError.unconfirmed
+        }
+        return view
     }
 
     /// Returns a view that contains all acknowledged writes in one partition.

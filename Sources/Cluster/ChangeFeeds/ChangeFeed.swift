@@ -30,6 +30,7 @@ package final class ChangeFeed: Sendable {
     let state: UnfairMutex<State>
     private let observers = Mutex<[@Sendable (Change) -> Void]>([])
     private let listeners = Mutex<[@Sendable ([Change]) -> Void]>([])
+    private let replacements = Atomic<UInt64>(0)
     let typingObservers = Mutex<[@Sendable (RoomID) -> Void]>([])
     let dispatch: @Sendable ([Wake]) -> Void
 
@@ -60,6 +61,7 @@ package final class ChangeFeed: Sendable {
     /// rows may be readable slightly earlier, so a subscriber reads only up to the positions that
     /// were published when it called `listen`.
     package func publish(_ changes: [Change], partition: PartitionID, applied: LogIndex) {
+        for case .partitionReplaced in changes { replacements.add(1, ordering: .releasing) }
         let effects = state.withLock { state -> Effects in
             var woken: [Wake] = []
             for change in changes { state.apply(change, partition, applied, &woken) }
@@ -77,6 +79,9 @@ package final class ChangeFeed: Sendable {
         if !changes.isEmpty { for listener in listeners.withLock({ $0 }) { listener(changes) } }
         perform(effects)
     }
+
+    /// The number of `partitionReplaced` changes. It increases before their positions are published.
+    package var replacementCount: UInt64 { replacements.load(ordering: .acquiring) }
 
     /// Returns the index up to which a partition has been published, or nil before its first
     /// publish.

@@ -30,6 +30,8 @@ package enum PlantedBug: String, CaseIterable, Sendable {
     case inboxEmptiedEarly = "inbox-emptied-early"
     /// A new leader does not load the to-device messages that are queued for another region.
     case toDeviceQueueNotLoaded = "to-device-queue-not-loaded"
+    /// A sync token from the lost part of a restarted log is accepted.
+    case tokenNotReset = "token-not-reset"
     /// A local read skips the read barrier although the replica may lack the user's own write.
     case ownWriteIgnored = "own-write-ignored"
     /// A node does not store that it has discarded a replica, so the replica returns at a restart.

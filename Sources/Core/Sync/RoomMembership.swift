@@ -22,6 +22,9 @@ package struct RoomMembership: Hashable, Sendable {
     /// The sender of the member event, or nil if the user sent it.
     package let sender: UserID?
 
+    /// Whether the room no longer exists, because the recovery of a region has lost its creation.
+    package var isLost: Bool { position == 0 }
+
     /// Whether the user was kicked or banned after having joined, and has not forgotten the room.
     package var wasRemoved: Bool {
         guard !isForgotten, entered > .zero else { return false }

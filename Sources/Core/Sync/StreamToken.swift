@@ -12,13 +12,14 @@ package import Primitives
 /// count × (partition u16 ‖ index) ‖ count ‖ count × typists u64 ‖ count ‖ count × (partition u16 ‖
 /// account) ‖ to-device ‖ checksum u32. Numbers are varints unless a width is given. Version 6 adds
 /// the presence cursor before the checksum. Versions 7 and 8 are versions 5 and 6 with the issue
-/// time as the last field before the checksum.
+/// time as the last field before the checksum. Versions 9 to 12 are versions 5 to 8 followed by
+/// count ‖ count × (partition u16 ‖ recovery number).
 ///
 /// Every version starts with the version number and ends with the CRC-32C of the preceding bytes.
 /// This distinguishes a token of an unsupported version from a string that no server issued.
 package struct StreamToken: Hashable, Sendable {
     /// The format version of a token without optional fields. A presence cursor adds 1 to the
-    /// version, and an issue time adds 2.
+    /// version, an issue time adds 2, and recovery numbers add 4.
     package static let version: UInt8 = 5
     /// The exclusive upper bound for indexes. No log reaches it, and position arithmetic cannot
     /// overflow below it.
@@ -59,6 +60,9 @@ package struct StreamToken: Hashable, Sendable {
     package var presence: PresenceCursor?
     /// The time of the response. It locates the token in rooms whose partition has no position.
     package var issuedAt: WallTime?
+    /// The number of the latest region recovery that the positions reflect, for each partition that
+    /// has been restarted.
+    package var recoveries: [PartitionID: UInt64] = [:]
 
     /// - Parameter positions: The positions, in any order. If a partition occurs twice, the higher
     ///   index is kept.
@@ -96,6 +100,11 @@ package struct StreamToken: Hashable, Sendable {
     /// `partition`. Rooms joined later must still be sent.
     package func roomsUntil(_ partition: PartitionID) -> LogIndex {
         position(in: partition)?.roomsUntil ?? account
+    }
+
+    /// Returns the highest index of `partition` that the token covers, for rooms or the account.
+    package func lastIndex(in partition: PartitionID, account home: PartitionID) -> LogIndex {
+        max(self[partition] ?? .zero, partition == home ? max(account, toDevice.index) : .zero)
     }
 
     private func position(in partition: PartitionID) -> Position? {
@@ -136,7 +145,8 @@ extension StreamToken {
 
     package var text: String {
         var writer = ByteWriter(reserving: 24 + positions.count * 8)
-        writer.u8(Self.version + (presence == nil ? 0 : 1) + (issuedAt == nil ? 0 : 2))
+        let fields: UInt8 = (presence == nil ? 0 : 1) + (issuedAt == nil ? 0 : 2)
+        writer.u8(Self.version + fields + (recoveries.isEmpty ? 0 : 4))
         writer.varint(timelineNumber)
         writer.varint(account.raw)
         writer.varint(positions.count)
@@ -158,6 +168,13 @@ extension StreamToken {
             writer.varint(presence.timestamp)
         }
         if let issuedAt { writer.varint(issuedAt) }
+        if !recoveries.isEmpty {
+            writer.varint(recoveries.count)
+            for (partition, number) in recoveries.sorted(by: { $0.key < $1.key }) {
+                writer.u16(partition.raw)
+                writer.varint(number)
+            }
+        }
         writer.u32(CRC32C.of(writer.bytes))
         return "s" + Base64.encode(writer.bytes, urlSafe: true)
     }
@@ -171,7 +188,7 @@ extension StreamToken {
         let body = bytes.dropLast(checksumBytes)
         guard (try? end.u32()) == CRC32C.of(body) else { return .invalid }
         switch version {
-        case Self.version...(Self.version + 3):
+        case Self.version...(Self.version + 7):
             let token = StreamToken(body.dropFirst(), version: version)
             return token.map { .token($0) } ?? .invalid
         default: return .otherVersion(version)
@@ -221,6 +238,13 @@ extension StreamToken {
                 (version - Self.version) & 1 != 0
                 ? PresenceCursor(tableID: try reader.u32(), timestamp: try reader.varint()) : nil
             let issuedAt = (version - Self.version) & 2 != 0 ? try reader.wallTime() : nil
+            var recoveries: [PartitionID: UInt64] = [:]
+            if (version - Self.version) & 4 != 0 {
+                for _ in 0..<(try reader.count(limit: Self.partitionsMax)) {
+                    let partition = PartitionID(try reader.u16())
+                    recoveries[partition] = try reader.varint()
+                }
+            }
             try reader.expectEnd()
             guard account.raw < Self.indexEnd else { return nil }
             self.init(
@@ -232,6 +256,7 @@ extension StreamToken {
             self.toDevice = toDevice
             self.presence = presence
             self.issuedAt = issuedAt
+            self.recoveries = recoveries
         } catch {
             return nil
         }

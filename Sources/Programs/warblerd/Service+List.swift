@@ -7,6 +7,7 @@ import BackupService
 import ChangeFeeds
 import ClientAPI
 import ClusterService
+import Commands
 import Configuration
 import Console
 import Credentials
@@ -93,6 +94,7 @@ extension Service {
         addFilesAndBackups(core, backups, to: &services)
         services.add(start: audit.start)
         services.add(jobs: [core.view.auditMonitor.job(node, cluster, logger)])
+        services.add(jobs: [Reconciler(gateway.commands, leadership).job])
         services.add(jobs: [GroupSync(core.accounts, leadership, logger).job])
         services.add(jobs: [ApprovalMonitor(core.accounts, leadership, logger).job])
         services.add(jobs: [

@@ -35,6 +35,7 @@ struct GoldenCommand: Sendable, CustomStringConvertible {
 
     static let all: [GoldenCommand] =
         rooms + GoldenAdminAccess.commands + accounts + directory + partitions
+        + GoldenReconciliation.commands
         + GoldenDelayedEvents.commands + GoldenDelivery.commands + GoldenIntegrations.commands
         + GoldenAccountHomes.commands
         + GoldenGroups.commands + GoldenEmail.commands

@@ -71,6 +71,7 @@ struct GoldenFact: Sendable, CustomStringConvertible {
 
     static let all: [GoldenFact] =
         rooms + GoldenAdminAccess.facts + accounts + directory + partitions
+        + GoldenReconciliation.facts
         + GoldenDelayedEvents.facts + GoldenDelivery.facts + GoldenIntegrations.facts
         + GoldenAccountHomes.facts
         + GoldenGroups.facts + GoldenEmail.facts

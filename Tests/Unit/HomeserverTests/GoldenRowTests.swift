@@ -134,6 +134,8 @@ struct GoldenRowTests {
 
     @Test("A delivery cursor matches its golden bytes")
     func deliveryCursor() throws {
+        let tail = LostTail(recovery: 2, cut: LogIndex(3), restart: LogIndex(4), time: 5)
+        try check(ReconciliationRow(completed: 1, lostTail: tail), "01" + "0101" + "02030405")
         try check(GoldenDelivery.cursor, "01" + GoldenDelivery.cursorHex)
         try check(DeliveryCursor(), "01" + "00000000000000000000")
         try check(GoldenDelivery.setAside, "01" + GoldenDelivery.setAsideHex)
@@ -337,6 +339,8 @@ struct GoldenRowTests {
         (token.loggedInAt, token.usedAt) = (1, 2)
         token.refreshHistory.record(.init(generation: 5, parent: 4), latestUsed: 6, now: 3)
         try check(token, "040440613a7403444556ac0280d095ffbc310102050306")
+        token.hasEnded = true
+        try check(token, "040440613a7403444556ac0280d095ffbc310102050306" + "01")
         try check(EncryptedRow(index: LogIndex(5), ciphertext: [1, 2]), "010000000000000005020102")
         try check(ExternalAccountRow(userID: "@a:t"), "010440613a74")
         try check(AccountDataUsageRow(items: 3, bytes: 300), "0103ac02")

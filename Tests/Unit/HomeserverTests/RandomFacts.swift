@@ -52,7 +52,8 @@ struct RandomFacts {
         let email = GoldenEmail.facts[Int(index.raw % 3)].fact
         return Entry(
             facts: below(12) == 0
-                ? [] : facts + (index.raw.isMultiple(of: 20) ? [keys, email, store, recovery] : []),
+                ? []
+                : facts + (index.raw.isMultiple(of: 20) ? [keys, email, store, recovery] : []),
             index: index,
             clock: HybridTimestamp(milliseconds: now.milliseconds)
         )
@@ -386,6 +387,9 @@ struct RandomFacts {
                     setAside: [GoldenDelivery.setAside]
                 )
             )
+        case 12 where below(5) == 0: return .partitionReconciled(.init(recovery: latest.raw))
+        case 12 where below(4) == 0:
+            return .sessionsEnded(.init(userID: user, deviceIDs: [device()], passwordVersion: 9))
         case 12: return pusherFact(of: user)
         case 9 where below(3) == 0:
             let last = NamedKey(name: "\(one(of: ["a", "b"])):\(below(9))", content: sealed())

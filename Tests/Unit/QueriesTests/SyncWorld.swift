@@ -74,7 +74,7 @@ final class SyncWorld: @unchecked Sendable {
                 ) : nil,
             failed: { [unowned self] _ in failures.add(1, ordering: .relaxed) }
         )
-        for partition in map.all + [.keys, .control] {
+        for partition in map.all + [.keys, .control, .audit] {
             projectors[partition] = Projector(
                 space: .first(of: partition),
                 store: CountedRows(store, applyReads),
@@ -151,6 +151,14 @@ final class SyncWorld: @unchecked Sendable {
         applied[partition] = index
         feed.publish(changes, partition: partition, applied: index)
         return index
+    }
+
+    /// Applies the entry with which the recovery of a region restarts a partition.
+    func restart(_ partition: PartitionID, recovery: UInt64) {
+        let (cut, now) = (applied[partition]!, clock.withLock { $0 })
+        let restart = PartitionRestart(number: recovery, cut: cut, index: cut.next, time: now)
+        try! projectors[partition]!.recordRestart(restart)
+        apply([], in: partition)
     }
 
     private func newKey() -> UInt64 {
@@ -494,7 +502,7 @@ final class SyncWorld: @unchecked Sendable {
     /// set.
     func neighbour(of room: some MatrixIdentifier, apart: Bool = false) -> RoomID {
         (0...).lazy.map { RoomID(trusted: "!n\($0):t") }.first {
-            (self.map.partition(of: $0) == self.map.partition(of: room)) != apart
+            (self.map.partition(of: $0) == self.map.hashPartition(of: room)) != apart
         }!
     }
 

@@ -173,6 +173,9 @@ struct WaitingTests {
             execute: { job in jobs.waiting.withLock { $0.append(job) } },
             schedule: { _, _ in {} }
         )
+        // A node's first sync also loads the restarts of its partitions.
+        waiter.start(SyncRequest(requester: world.user("@eve:example.org"), timeout: 0)) { _ in }
+        jobs.runAll()
         let viewCount = Atomic<Int>(0)
         world.onMakeView = { viewCount.add(1, ordering: .relaxed) }
         let tickets = (0..<20).map { _ in

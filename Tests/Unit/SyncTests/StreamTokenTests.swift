@@ -39,7 +39,7 @@ struct StreamTokenTests {
     @Test(
         "Malformed pagination tokens are rejected",
         arguments: [
-            "", "s", "p", "s!", "sAA", "sAQ", "p1", "p1.", "p.1", "p1.2.3", "p70000.1", "p-1.1",
+            "", "s", "p", "s!", "sAA", "sAQ", "p1", "p1.", "p.1", "p1.2.3.4", "p70000.1", "p-1.1",
             "s72594_4483_1934", "t1-2", "p1.99999999999999999999",
             String(repeating: "s", count: 70_000),
         ]
@@ -128,6 +128,18 @@ struct StreamTokenTests {
         #expect(token.text == text(both) && StreamToken(text(both)) == token)
     }
 
+    @Test("Tokens with a recovery number encode to and decode from their golden forms")
+    func recoveryNumbers() {
+        var token = StreamToken(timelineNumber: 2, account: LogIndex(3), positions: [])
+        token.recoveries = [PartitionID(7): 4]
+        let bytes: [UInt8] = [9, 2, 3, 0, 0, 0, 0, 1, 0, 7, 4]
+        #expect(token.text == text(bytes) && StreamToken(text(bytes)) == token)
+        let page = PageToken.before(PartitionID(1), position: 2, recovery: 3)
+        #expect(page.text == "p1.2.3" && PageToken("p1.2.3") == page)
+        let inbox = InboxToken(timelineNumber: 1, position: StreamPosition(2), recovery: 3)
+        #expect(inbox.text == "1.2.3" && InboxToken("1.2.3", timelineNumber: 1) == inbox)
+    }
+
     @Test("A token of a pre-release version has an unknown version", arguments: UInt8(1)...4)
     func preRelease(version: UInt8) {
         #expect(StreamToken.read(text([version, 1, 2, 3])) == .otherVersion(version))
@@ -135,8 +147,8 @@ struct StreamTokenTests {
 
     @Test("A token of an unknown version is distinguished from a malformed token")
     func versions() {
-        #expect(StreamToken.read(text([9, 1, 2, 3])) == .otherVersion(9))
-        #expect(StreamToken.read(text([9])) == .otherVersion(9))
+        #expect(StreamToken.read(text([13, 1, 2, 3])) == .otherVersion(13))
+        #expect(StreamToken.read(text([13])) == .otherVersion(13))
         #expect(StreamToken.read(text([5, 1, 2, 3])) == .invalid)
         #expect(StreamToken.read(text([])) == .invalid)
         #expect(StreamToken.read("s" + Base64.encode([2, 1, 2, 3, 0, 0, 0, 0])) == .invalid)

@@ -11,7 +11,8 @@ extension Gateway {
     private static let useRecordsPerIdleTimeout: UInt64 = 10
 
     package func isExpired(_ owner: TokenOwner) -> Bool {
-        node.sessionLifetime.end(loggedInAt: owner.loggedInAt, usedAt: owner.usedAt) <= time
+        owner.hasEnded
+            || node.sessionLifetime.end(loggedInAt: owner.loggedInAt, usedAt: owner.usedAt) <= time
     }
 
     /// Records the use of a session in the background, unless a recent record exists.

@@ -39,6 +39,11 @@ package struct AccountView: Sendable {
     /// Whether an application service created this account. No person can log in to it.
     package var isBridged: Bool { row.isBridged }
 
+    /// Whether the recovery of the account's region is about to revoke the account's credentials.
+    package var awaitsSignOut: Bool {
+        get throws { try view.isClosed(view.store.partition(of: userID)) }
+    }
+
     package var kind: AccountKind { row.kind }
     /// The reasons for which the account is locked, including pending locks.
     package var locks: AccountLocks {

@@ -22,6 +22,8 @@ package struct TokenOwner: Sendable {
     package let loggedInAt: WallTime
     /// The time of the last recorded use.
     package let usedAt: WallTime
+    /// Whether the recovery of the account's region has ended the session.
+    package let hasEnded: Bool
 }
 
 extension ReadView {
@@ -115,7 +117,8 @@ extension ReadView {
             refreshedAt: token.refreshedAt,
             refreshHistory: token.refreshHistory,
             loggedInAt: token.loggedInAt,
-            usedAt: token.usedAt
+            usedAt: token.usedAt,
+            hasEnded: try token.hasEnded || isClosed(partition)
         )
     }
 

@@ -123,9 +123,11 @@ extension ReadView {
         }
         let user = requester.userID
         return try mappingErrors {
-            // Positions from another cluster timeline are meaningless, so any user's devices may
-            // have changed.
-            let isKnown = from.timelineNumber == settings.timelineNumber
+            // Positions from another timeline or a lost log are meaningless, so any user's devices
+            // may have changed.
+            let isKnown =
+                try from.timelineNumber == settings.timelineNumber
+                && !service.restarts().isLost(from, account: store.partition(of: user))
             let known = isKnown ? from.account : .zero
             var lists = DeviceLists()
             var rooms: Set<RoomID> = []

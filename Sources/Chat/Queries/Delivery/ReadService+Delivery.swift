@@ -264,29 +264,8 @@ extension ReadView {
             if stored == nil, restore.at < integration.createdAt { continue }
             let positions = integration.positions(at: cursor)
             for end in restore.ends {
-                let limit = StreamPosition.after(end.last)
-                if positions[end.partition] ?? .zero > limit {
-                    cursor.positions.removeAll { $0.partition == end.partition }
-                    cursor.positions.append(.init(partition: end.partition, position: limit))
-                }
-                func isDiscarded(_ event: DeliveryCursor.PendingEvent) -> Bool {
-                    store.partition(of: event.roomID) == end.partition
-                        && event.position >= limit
-                }
-                cursor.roomPositions = cursor.roomPositions.map {
-                    isDiscarded($0) ? .init(roomID: $0.roomID, position: limit) : $0
-                }
-                for index in cursor.pending.indices {
-                    cursor.pending[index].events.removeAll(where: isDiscarded)
-                    if let backlog = cursor.pending[index].backlog,
-                        isDiscarded(.init(roomID: backlog.start.roomID, position: backlog.end))
-                    {
-                        cursor.pending[index].backlog?.end = limit
-                    }
-                }
-                for transaction in cursor.pending where transaction.events.isEmpty {
-                    cursor.complete(transaction.id)
-                }
+                let limit = DeliveryPosition(partition: end.partition, position: .after(end.last))
+                cursor.rewind(to: limit, start: positions[end.partition] ?? .zero, store.directory)
             }
         }
         return cursor

@@ -186,7 +186,7 @@ extension ReadView {
             remaining = remaining.dropFirst(count)
         }
         writer.beginObject()
-        writer.member("end", PageToken.before(partition, position: after.next.raw).text)
+        writer.member("end", try pageToken(before: after.next.raw, in: partition))
         writer.key("event")
         add(1)
         writer.key("events_after")
@@ -197,7 +197,7 @@ extension ReadView {
         writer.beginArray()
         add(before.events.count)
         writer.endArray()
-        writer.member("start", PageToken.before(partition, position: before.next.raw).text)
+        writer.member("start", try pageToken(before: before.next.raw, in: partition))
         writer.key("state")
         writer.beginArray()
         let last = after.events.last ?? event

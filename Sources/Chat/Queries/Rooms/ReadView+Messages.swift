@@ -89,8 +89,8 @@ extension ReadView {
             event.write(into: &writer, roomID: access.rows.roomID, now: now)
         }
         writer.endArray()
-        if let end { writer.member("end", PageToken.before(partition, position: end.raw).text) }
-        writer.member("start", PageToken.before(partition, position: from.raw).text)
+        if let end { writer.member("end", try pageToken(before: end.raw, in: partition)) }
+        writer.member("start", try pageToken(before: from.raw, in: partition))
         if filter.lazyLoadMembers, let newest = page.events.map(\.position).max() {
             writer.key("state")
             writer.beginArray()
@@ -259,8 +259,12 @@ extension ReadView {
     /// A sync token has no position in a partition in which the user had no joined room. Such a
     /// token is located by the time at which it was issued.
     func position(of token: PageToken, _ access: RoomAccess) throws -> StreamPosition? {
-        if let known = token.position(in: access.rows.reader.partition) {
-            return StreamPosition(known)
+        let partition = access.rows.reader.partition
+        if let known = token.position(in: partition) {
+            // A token from a lost part of the log precedes all events that were sent afterwards.
+            let recovery = token.recovery(of: partition)
+            let end = try service.restarts().validEnd(of: partition, after: recovery)
+            return min(StreamPosition(known), end)
         }
         guard case .stream(let stream) = token, let time = stream.issuedAt else { return nil }
         let end = end(of: access.rows)

@@ -68,11 +68,11 @@ extension ReadView {
             }
             writer.endArray()
             if page.isFull {
-                let next = PageToken.before(partition, position: page.next.raw)
-                writer.member("next_batch", next.text)
+                let next = try pageToken(before: page.next.raw, in: partition)
+                writer.member("next_batch", next)
             }
             if request.from?.isEmpty == false {
-                writer.member("prev_batch", PageToken.before(partition, position: from.raw).text)
+                writer.member("prev_batch", try pageToken(before: from.raw, in: partition))
             }
             if let recurses {
                 writer.member("recursion_depth", recurses ? Relation.stepsMax : 0)
@@ -195,8 +195,8 @@ extension ReadView {
             for root in roots { root.write(into: &writer, roomID: roomID, now: now) }
             writer.endArray()
             if let next {
-                let token = PageToken.before(access.rows.reader.partition, position: next.raw)
-                writer.member("next_batch", token.text)
+                let token = try pageToken(before: next.raw, in: access.rows.reader.partition)
+                writer.member("next_batch", token)
             }
             writer.endObject()
             return writer.finish()

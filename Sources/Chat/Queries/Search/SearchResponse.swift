@@ -114,8 +114,8 @@ struct SearchResponse {
         results.key("events_before")
         try add(&before, reverse: true, access, aggregation)
         let partition = access.rows.reader.partition
-        results.member("end", PageToken.before(partition, position: after.next.raw).text)
-        results.member("start", PageToken.before(partition, position: before.next.raw).text)
+        results.member("end", try view.pageToken(before: after.next.raw, in: partition))
+        results.member("start", try view.pageToken(before: before.next.raw, in: partition))
         if context.includesProfiles {
             let end = StreamPosition((after.events.last ?? event).position).next
             try addProfiles(of: before.events + [event] + after.events, before: end, access)

@@ -15,7 +15,7 @@ extension SectionBuilder {
     ) throws {
         let start = page.start ?? (isNew ? range.upperBound : range.lowerBound)
         section.isLimited = page.isLimited
-        section.previousBatch = PageToken.before(rows.reader.partition, position: start.raw).text
+        section.previousBatch = try view.pageToken(before: start.raw, in: rows.reader.partition)
         section.timeline = try page.events.map(extras)
         // A client that receives every event can aggregate relations itself.
         if page.isLimited { try addRelations(to: &section.timeline) }

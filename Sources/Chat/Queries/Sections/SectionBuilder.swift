@@ -132,7 +132,7 @@ extension ReadView {
     ) throws -> RoomSection {
         let access = try RoomAccess(rows, userID: request.requester.userID)
         var section = request.emptySection
-        section.previousBatch = PageToken.before(rows.reader.partition, position: last.raw).text
+        section.previousBatch = try pageToken(before: last.raw, in: rows.reader.partition)
         if let event = try rows.event(at: last) {
             section.appendLeaveEvent(try access.extras(event, for: request.requester))
         }

@@ -134,15 +134,18 @@ extension SlidingFetch {
     private func messages(
         _ request: SlidingSyncParameters.ToDevice
     ) throws -> SlidingExtensions.ToDevice {
-        var last =
-            request.since.flatMap { InboxToken($0, timelineNumber: view.settings.timelineNumber) }?
-            .position ?? .zero
+        let (timeline, account) = (view.settings.timelineNumber, base.sync.account)
+        let since = request.since.flatMap { InboxToken($0, timelineNumber: timeline) }
+        let end = base.restarts.validEnd(of: account, after: since?.recovery)
+        var last = min(since?.position ?? .zero, StreamPosition(end.raw - 1))
         var section = DeviceSection()
         let counts = base.account.deviceCounts.value[base.sync.requester.deviceID]
         if let counts, counts.waiting > 0 {
             try base.addMessages(to: &section, &last, limit: request.limit)
         }
-        let token = InboxToken(timelineNumber: view.settings.timelineNumber, position: last)
+        var recovery = base.restarts.recovery(of: account)
+        if let since, last == since.position { recovery = max(recovery, since.recovery) }
+        let token = InboxToken(timelineNumber: timeline, position: last, recovery: recovery)
         return SlidingExtensions.ToDevice(next: token.text, messages: section.messages)
     }
 }

@@ -333,7 +333,7 @@ extension SlidingFetch {
         for room in draft.plan.rooms {
             guard case .leave(let since, _) = room.section else { continue }
             let entry = base.account.memberships[room.roomMembership]
-            guard !draft.deferred.contains(entry.partition) else {
+            guard !draft.deferred.contains(entry.partition), !entry.isLost else {
                 // The leave is known from the account's partition and is reported only once, so it
                 // cannot be deferred.
                 if let section = try leftRoomSection(entry) { draft.body.add(SlidingRoom(section)) }
@@ -390,10 +390,9 @@ extension SlidingFetch {
         guard let row = try view.reader(base.sync.account).membership(user, entry.roomID) else {
             return nil
         }
-        let origin = PageToken.before(entry.partition, position: entry.position)
         var section = RoomSection(
             roomID: entry.roomID,
-            previousBatch: origin.text,
+            previousBatch: try view.pageToken(before: entry.position, in: entry.partition),
             form: .required
         )
         let content: JSONValue = ["membership": .string(entry.membership.name)]

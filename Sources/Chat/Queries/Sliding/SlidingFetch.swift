@@ -80,13 +80,12 @@ struct SlidingFetch {
         let rooms = try all == nil ? addRooms(candidates, &draft) : addUpdates(&draft)
         let extensions = try extensions(&draft, rooms, typing)
         var next = SlidingPosition(
-            stream: plan.next,
+            stream: base.nextToken(plan),
             rooms: rooms,
             user: user,
             device: base.sync.requester.deviceID
         )
         next.scopes = scopes
-        next.stream.issuedAt = service.now()
         // The next pass deletes the delivered to-device messages, and more may be pending.
         let isAll =
             extensions.toDevice?.messages.isEmpty != false

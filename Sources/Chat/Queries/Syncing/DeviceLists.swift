@@ -159,7 +159,7 @@ extension SyncFetch {
         _ messageOnlyRooms: Set<Int>,
         deferring deferred: Set<PartitionID>
     ) throws -> (section: DeviceSection, last: StreamPosition, hasMore: Bool) {
-        var last = since?.toDevice ?? .zero
+        var last = since?.toDevice ?? sync.toDeviceAfterReset
         // A device without keys may be about to publish them, and may already track other users'
         // keys.
         let deviceCounts = account.deviceCounts.value[sync.requester.deviceID] ?? DeviceCountsRow()

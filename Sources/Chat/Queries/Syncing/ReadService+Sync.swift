@@ -13,14 +13,16 @@ struct PreparedSync: Sendable {
     let account: PartitionID
     /// The validated text of the sync token or sliding position. It is a quarter of the size of the
     /// parsed form.
-    let since: String?
+    var since: String?
     /// The parsed form of `since`. A sliding sync does not keep it while it waits.
     var sincePosition: SincePosition?
     /// Nil for a `/sync` of all rooms.
     let sliding: SlidingRequest?
-    /// Whether the client's token is from another timeline or release, so that the client may have
-    /// missed any change.
-    let isReset: Bool
+    /// Whether the client's token is from another timeline or release, or from a lost part of a log,
+    /// so that the client may have missed any change.
+    var isReset: Bool
+    /// The to-device position of a lost token, as far as it is still valid.
+    var toDeviceAfterReset = StreamPosition.zero
     let filter: SharedFilter
     let fullState: Bool
     let timeout: UInt64
@@ -36,6 +38,17 @@ struct PreparedSync: Sendable {
 
     /// Whether the request waits until there is something to send.
     var mayWait: Bool { since != nil && !fullState && timeout > 0 }
+
+    /// Makes this an initial sync if a recovery has lost entries that `token` covers.
+    ///
+    /// - Returns: Whether the sync was reset.
+    mutating func reset(ifLost token: StreamToken?, _ restarts: RestartHistory) -> Bool {
+        guard let token, restarts.isLost(token, account: account) else { return false }
+        let end = restarts.validEnd(of: account, after: token.recoveries[account])
+        toDeviceAfterReset = min(token.toDevice, StreamPosition(end.raw - 1))
+        (since, sincePosition, isReset) = (nil, nil, true)
+        return true
+    }
 
     /// A copy for the pass that follows a wait. It omits a parsed sliding position, which can be large.
     var afterWait: PreparedSync {
@@ -207,7 +220,7 @@ extension ReadService {
             try request.sliding == nil
                 ? self.sincePosition($0) : self.sincePosition($0, of: request.requester)
         }
-        return PreparedSync(
+        var sync = PreparedSync(
             requester: request.requester,
             account: partition(of: request.requester.userID),
             since: sincePosition == nil ? nil : request.since,
@@ -219,6 +232,8 @@ extension ReadService {
             timeout: request.timeout,
             began: freshness.now()
         )
+        _ = sync.reset(ifLost: sincePosition?.stream, try restarts())
+        return sync
     }
 
     /// Prepares a request that resumes from a caught-up position with the same filter, or returns
@@ -342,6 +357,7 @@ extension ReadService {
         isLast: Bool,
         isPeek: Bool = false
     ) throws -> SyncPassResult {
+        var sync = sync
         var deferred: Set<PartitionID> = []
         var lacksKey = false
         while true {
@@ -359,10 +375,21 @@ extension ReadService {
             guard !isPeek || account.memberships.count <= Self.peekRoomsMax else {
                 throw WouldBlock()
             }
-            let fetch = SyncFetch(sync, listening, view, account)
+            let restarts = try restarts(mayBlock: !isPeek)
+            let fetch = SyncFetch(sync, listening, view, account, restarts)
+            // The restart may have happened while the request was waiting.
+            if sync.reset(ifLost: fetch.since, restarts) {
+                guard !isPeek else { throw WouldBlock() }
+                continue
+            }
             let missing = fetch.missing.filter { !deferred.contains($0.partition) }
+            // A membership can refer to a lost position until its room's partition opens.
+            let stalled = try Set(missing.map(\.partition)).filter {
+                try staleness.unreachable.contains($0) || restarts.pendingCuts[$0] != nil
+                    || view.isClosed($0)
+            }
             if !missing.isEmpty, !isLast {
-                let awaited = missing.filter { !staleness.unreachable.contains($0.partition) }
+                let awaited = missing.filter { !stalled.contains($0.partition) }
                 guard awaited.isEmpty else { return .behind(awaited) }
                 // Rooms would be missing from the full state and would never be sent.
                 if sync.fullState, sync.since != nil { throw MatrixError.behind }
@@ -370,7 +397,7 @@ extension ReadService {
             // A member event in an unreachable partition would hold back all later changes of the
             // account until the partition returns.
             if !sync.fullState || sync.since == nil {
-                deferred.formUnion(staleness.unreachable.intersection(missing.map(\.partition)))
+                deferred.formUnion(stalled)
             }
             var stalePartitions = staleness.possiblyStale(
                 sync.account,

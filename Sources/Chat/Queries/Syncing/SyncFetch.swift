@@ -17,6 +17,7 @@ final class SyncFetch {
     let listening: FeedListenResult
     let view: ReadView
     let account: AccountCache.Account
+    let restarts: RestartHistory
     /// The value of `applied` for each partition that contains rooms of the user, in partition
     /// order.
     private let appliedIndexes: [LogIndex]
@@ -29,14 +30,20 @@ final class SyncFetch {
         _ sync: PreparedSync,
         _ listening: FeedListenResult,
         _ view: ReadView,
-        _ account: AccountCache.Account
+        _ account: AccountCache.Account,
+        _ restarts: RestartHistory
     ) {
         self.sync = sync
         self.listening = listening
         self.view = view
         self.account = account
+        self.restarts = restarts
         appliedIndexes = account.rooms.value.partitions.map {
-            min(view.applied($0.partition), listening.bound($0.partition))
+            min(
+                view.applied($0.partition),
+                listening.bound($0.partition),
+                restarts.bound($0.partition)
+            )
         }
         let origin =
             sync.sincePosition
@@ -53,7 +60,7 @@ final class SyncFetch {
     /// to contain and the change feed has published.
     func applied(_ partition: PartitionID) -> LogIndex {
         account.rooms.value.partitionIndex(in: partition).map { appliedIndexes[$0] }
-            ?? min(view.applied(partition), listening.bound(partition))
+            ?? min(view.applied(partition), listening.bound(partition), restarts.bound(partition))
     }
 
     /// The positions that this node has not applied yet, but that the token or the account's new
@@ -169,9 +176,7 @@ final class SyncFetch {
             }
         }
         let (device, last, hasMore) = try deviceSection(plan, messageOnlyRooms, deferring: deferred)
-        var next = plan.next
-        next.toDevice = last
-        next.issuedAt = service.now()
+        var next = nextToken(plan, toDevice: last)
         next.presence = try addPresence(plan, device, to: &body)
         let text = next.text
         return SyncResponse(
@@ -181,6 +186,14 @@ final class SyncFetch {
             idle: hasMore ? nil : .sync(device.counts, SincePosition(next)),
             hasMessagesToDelete: !device.messages.isEmpty
         )
+    }
+
+    /// Returns the token of the response to a plan.
+    func nextToken(_ plan: SyncPlan, toDevice: StreamPosition = .zero) -> StreamToken {
+        var next = plan.next
+        (next.toDevice, next.issuedAt) = (toDevice, service.now())
+        restarts.stamp(&next, since: since, account: sync.account, applied: applied)
+        return next
     }
 
     func plan(
@@ -271,7 +284,8 @@ final class SyncFetch {
                 if let since, since.knows(entry), let known = since[entry.partition] {
                     let origin = PageToken.before(
                         entry.partition,
-                        position: StreamPosition.after(known).raw
+                        position: StreamPosition.after(known).raw,
+                        recovery: since.recoveries[entry.partition] ?? 0
                     )
                     var section = RoomSection(
                         roomID: entry.roomID,
@@ -343,10 +357,14 @@ final class SyncFetch {
                 until: StreamPosition(last).index,
                 timelineBytes: try timelineBytes(after: body.byteCount)
             )
-            guard !deferred.contains(entry.partition) else {
+            guard !deferred.contains(entry.partition), !entry.isLost else {
                 // The leave is known from the account's partition and is reported only once, so it
                 // cannot be deferred.
-                let origin = PageToken.before(entry.partition, position: last)
+                let origin = PageToken.before(
+                    entry.partition,
+                    position: last,
+                    recovery: restarts.recovery(of: entry.partition)
+                )
                 body.addLeft(
                     RoomSection(
                         roomID: entry.roomID,

@@ -41,7 +41,7 @@ extension PartitionReplica {
         _ reading: ClockReading,
         into output: inout SchedulerOutput
     ) throws {
-        guard isReady, !awaitsRecovery else {
+        guard isReady, !awaitsRecovery, try !decider.isClosed(to: command.action) else {
             respond(
                 token,
                 .unavailable("partition \(id) has no ready leader on this node"),

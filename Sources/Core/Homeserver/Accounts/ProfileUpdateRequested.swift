@@ -8,6 +8,7 @@ package struct ProfileUpdateRequested: PartitionMessage {
     package static var kind: UInt8 { 64 }
     package static var introduced: FeatureLevel { .first }
     package var restoreRule: RestoreRule { .undo }
+    package var recoveryRule: RecoveryRule { .lost }
     package var userID: UserID
     package var roomID: RoomID
     package var encryptedProfile: [UInt8]

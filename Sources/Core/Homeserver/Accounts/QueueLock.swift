@@ -54,6 +54,7 @@ package struct LockRequested: PartitionMessage {
     package static var kind: UInt8 { 6 }
     package static var introduced: FeatureLevel { .integrations }
     package var restoreRule: RestoreRule { .keepPendingLock(self) }
+    package var recoveryRule: RecoveryRule { .reconciled }
     package var request: QueueLock
     package var time: WallTime
     package var stage: Stage

@@ -20,6 +20,10 @@ package struct DeliveryCursor: Row {
             self.position = position
         }
 
+        func isAtOrAfter(_ end: DeliveryPosition, _ directory: AccountDirectory) -> Bool {
+            position >= end.position && directory.partition(of: roomID) == end.partition
+        }
+
         func encode(into writer: inout ByteWriter) {
             writer.string(roomID)
             writer.varint(position.raw)
@@ -156,6 +160,35 @@ package struct DeliveryCursor: Row {
         pending[index].events = []
         pending[index].failure = nil
         if pending[index].backlog == nil { pending.remove(at: index) }
+    }
+
+    /// Discards the positions of a partition from `end` on, because new events will reuse them.
+    ///
+    /// - Parameter start: The integration's start position in that partition.
+    package mutating func rewind(
+        to end: DeliveryPosition,
+        start: StreamPosition,
+        _ directory: AccountDirectory
+    ) {
+        if positions.last(where: { $0.partition == end.partition })?.position ?? start
+            > end.position
+        {
+            positions.removeAll { $0.partition == end.partition }
+            positions.append(end)
+        }
+        func isDiscarded(_ event: PendingEvent) -> Bool { event.isAtOrAfter(end, directory) }
+        roomPositions = roomPositions.map {
+            isDiscarded($0) ? .init(roomID: $0.roomID, position: end.position) : $0
+        }
+        for index in pending.indices {
+            pending[index].events.removeAll(where: isDiscarded)
+            if let backlog = pending[index].backlog,
+                isDiscarded(.init(roomID: backlog.start.roomID, position: backlog.end))
+            {
+                pending[index].backlog?.end = end.position
+            }
+        }
+        for transaction in pending where transaction.events.isEmpty { complete(transaction.id) }
     }
 
     /// Ends a failing transaction, and returns the rows that must be stored with the cursor.

@@ -64,8 +64,8 @@ package enum Change: Sendable, Hashable {
     case keysDestroyed([UInt64])
     /// An uploaded file was stored, removed or quarantined.
     case media(mediaID: String)
-    /// A Raft snapshot or a new replica replaced the partition's rows. The differences are never
-    /// reported, so everything that was derived from the partition must be read again.
+    /// A Raft snapshot or a new replica replaced the partition's rows, or a recovery restarted its
+    /// log. Everything that was derived from the partition must be read again.
     case partitionReplaced(PartitionID)
 }
 

@@ -107,6 +107,7 @@ package struct Command: Hashable, Sendable {
         case quarantineMedia(QuarantineMedia)
         case setPusher(SetPusher)
         case recordPushProgress(RecordPushProgress)
+        indirect case reconcile(Reconcile)
         indirect case advanceDeliveryCursor(AdvanceDeliveryCursor)
         case repairDelivery(RepairDelivery)
         // Delayed events
@@ -268,6 +269,7 @@ extension Command.Action {
         case .quarantineMedia(let command): command
         case .setPusher(let command): command
         case .recordPushProgress(let command): command
+        case .reconcile(let command): command
         case .advanceDeliveryCursor(let command): command
         case .repairDelivery(let command): command
         case .scheduleDelayedEvent(let command): command
@@ -429,6 +431,7 @@ extension Command.Action {
         case SetPusher.kind: self = .setPusher(try .read(version, from: &reader))
         case RecordPushProgress.kind: self = .recordPushProgress(try .read(version, from: &reader))
         case RepairDelivery.kind: self = .repairDelivery(try .read(version, from: &reader))
+        case Reconcile.kind: self = .reconcile(try .read(version, from: &reader))
         case AdvanceDeliveryCursor.kind:
             self = .advanceDeliveryCursor(try .read(version, from: &reader))
         case ScheduleDelayedEvent.kind:

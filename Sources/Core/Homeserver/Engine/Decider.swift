@@ -49,6 +49,8 @@ package struct Decider: Sendable {
     var pendingAuditValues: [ByteString: (bytes: [UInt8], index: LogIndex)] = [:]
     /// An index at or after the latest `FenceDeletions`, or nil if none is known yet.
     var deletionFence: LogIndex?
+    /// Whether the partition is known to await no reconciliation.
+    var isOpen = false
     /// The key IDs that are still unallocated, or nil if the state store has the current value.
     var keyBlock: KeyBlockRow?
     var nextKeyID: UInt64?
@@ -200,6 +202,7 @@ package struct Decider: Sendable {
         inbox = [:]
         pendingAuditValues = [:]
         deletionFence = nil
+        isOpen = false
         recipients = RecipientCache()
         keyBlock = nil
         nextKeyID = nil

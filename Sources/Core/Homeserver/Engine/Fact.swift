@@ -79,6 +79,8 @@ package enum Fact: Sendable, Hashable {
     case pusherSet(PusherSet)
     case eventsPushed(EventsPushed)
     case deliveryCursorSet(DeliveryCursorSet)
+    case partitionReconciled(PartitionReconciled)
+    case sessionsEnded(SessionsEnded)
     // Delayed events
     case delayedEventScheduled(DelayedEventScheduled)
     case delayedEventRestarted(DelayedEventRestarted)
@@ -224,6 +226,8 @@ package enum Fact: Sendable, Hashable {
         case .pusherSet(let fact): fact
         case .eventsPushed(let fact): fact
         case .deliveryCursorSet(let fact): fact
+        case .partitionReconciled(let fact): fact
+        case .sessionsEnded(let fact): fact
         case .delayedEventScheduled(let fact): fact
         case .delayedEventRestarted(let fact): fact
         case .delayedEventRemoved(let fact): fact
@@ -385,6 +389,8 @@ package enum Fact: Sendable, Hashable {
         case MediaQuarantined.kind: self = .mediaQuarantined(try read(version, &reader))
         case PusherSet.kind: self = .pusherSet(try read(version, &reader))
         case EventsPushed.kind: self = .eventsPushed(try read(version, &reader))
+        case PartitionReconciled.kind: self = .partitionReconciled(try read(version, &reader))
+        case SessionsEnded.kind: self = .sessionsEnded(try read(version, &reader))
         case DeliveryCursorSet.kind: self = .deliveryCursorSet(try read(version, &reader))
         case DelayedEventScheduled.kind: self = .delayedEventScheduled(try read(version, &reader))
         case DelayedEventRestarted.kind: self = .delayedEventRestarted(try read(version, &reader))

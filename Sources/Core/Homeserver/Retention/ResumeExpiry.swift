@@ -1,7 +1,7 @@
 package import Primitives
 import Projections
 
-/// A command that ends the pause of expiry that a point-in-time restore began.
+/// A command that ends the pause of expiry that a restore or the recovery of a region began.
 package struct ResumeExpiry: CommandPayload {
     package init() {}
 

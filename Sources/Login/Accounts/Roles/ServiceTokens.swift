@@ -65,7 +65,7 @@ package struct ServiceTokenVerifier: Sendable {
         of creator: RoleHolder,
         _ account: AccountView?
     ) throws -> ServiceTokenRow.Binding? {
-        guard let account, !account.isDeactivated else { return nil }
+        guard let account, !account.isDeactivated, try !account.awaitsSignOut else { return nil }
         return ServiceTokenRow.Binding(
             timelineNumber: commands.reading.settings.timelineNumber,
             roleGeneration: creator.row.roleGeneration,

@@ -174,7 +174,7 @@ extension RetentionResponse {
         }
         guard isPaused else { return }
         nextStep =
-            "A restore paused expiry. Check the policy, the legal holds and the retention in "
+            "A restore or recovery paused expiry. Check the policy, the legal holds and the retention in "
             + "`warbler audit status`, which the restore did not undo. Then "
             + "run `warbler retention resume`."
     }

@@ -142,7 +142,7 @@ package final class ExpiryService<Store: KeyValueStore>: @unchecked Sendable {
             nextReminder = MonotonicTime.now.adding(milliseconds: Self.reminderMilliseconds)
             logger.log(
                 .warning,
-                "expiry is paused after a restore",
+                "expiry is paused after a restore or recovery",
                 [.status: LogValue("run `warbler retention resume`")]
             )
         }

@@ -16,6 +16,7 @@ package enum Table: UInt8, Sendable, CaseIterable {
     case commandResult = 0x06
     case outboxFloor = 0x07
     case group = 0x08
+    case reconciliation = 0x09
     case restart = 0x69
     case snapshot = 0xD0
     // Rooms

@@ -9,6 +9,7 @@ package struct MembershipForwarded: PartitionMessage {
     package static var kind: UInt8 { 220 }
     package static var introduced: FeatureLevel { .integrations }
     package var restoreRule: RestoreRule { .undo }
+    package var recoveryRule: RecoveryRule { .reconciled }
     package var change: MembershipChanged
 
     package init(_ change: MembershipChanged) { self.change = change }

@@ -52,6 +52,7 @@ package struct AuditEntryAdded: PartitionMessage {
     package static var kind: UInt8 { 120 }
     package static var introduced: FeatureLevel { .first }
     package var restoreRule: RestoreRule { .keepAuditLog }
+    package var recoveryRule: RecoveryRule { .receiverSurvives }
     package var leaf: [UInt8]
 
     package init(leaf: [UInt8]) { self.leaf = leaf }

@@ -6,6 +6,7 @@ package struct KeyBlockGranted: PartitionMessage {
     package static var kind: UInt8 { 63 }
     package static var introduced: FeatureLevel { .first }
     package var restoreRule: RestoreRule { .undo }
+    package var recoveryRule: RecoveryRule { .requestedAgain }
     package var first: UInt64
     package var count: UInt64
 

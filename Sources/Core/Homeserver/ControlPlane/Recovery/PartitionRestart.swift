@@ -54,6 +54,7 @@ extension Projector {
         var row = restart
         row.previousOutboxFloor = try loadOutboxFloor()
         put(keys.restart(row.number), row)
+        try close(for: restart)
     }
 }
 

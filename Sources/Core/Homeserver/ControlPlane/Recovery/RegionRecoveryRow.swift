@@ -158,6 +158,10 @@ package struct RegionRecoverySet: FactPayload {
     }
 
     package func apply(into rows: inout Projector, at position: FactPosition) throws {
+        // Syncs must stop at the cuts before any index is reused.
+        if row.phase == .restarting, try rows[rows.keys.regionRecovery]?.phase != .restarting {
+            rows.notify(.partitionReplaced(.control))
+        }
         rows.put(rows.keys.regionRecovery, row)
     }
 }
@@ -165,6 +169,9 @@ package struct RegionRecoverySet: FactPayload {
 extension Projector {
     /// Skips the restarts of an unfinished recovery, because a restore has replaced all Raft groups.
     package mutating func skipPendingRestarts() throws {
+        if try self[keys.regionRecovery]?.phase ?? .complete < .reconciling {
+            notify(.partitionReplaced(.control))
+        }
         try change(keys.regionRecovery) { row in
             (row.phase, row.awaited) = (max(row.phase, .reconciling), [])
         }

@@ -10,6 +10,7 @@ extension Fact {
         case .keepLatest(let subject):
             switch subject {
             case .password(let user), .factors(let user): return (.credentials, ByteString(user))
+            case .sessions(let user): return (.signOut, ByteString(user))
             case .delayedEvent(let user, _): return (.delayedEvent, ByteString(user))
             case .device, .locks, .kind, .cliLogins, .openIDTokens, .refresh, .spentCodes,
                 .loginToken, .email, .emailDigest,

@@ -65,6 +65,7 @@ package enum RestoreRule: Sendable {
     package enum Subject: Hashable, Comparable, Sendable {
         case password(UserID)
         case device(UserID, DeviceID)
+        case sessions(UserID)
         case factors(UserID)
         case locks(UserID)
         case kind(UserID)
@@ -84,7 +85,7 @@ package enum RestoreRule: Sendable {
         /// The account that must exist at the restore point for the fact to be kept, if any.
         var account: UserID? {
             switch self {
-            case .password(let user), .device(let user, _),
+            case .password(let user), .device(let user, _), .sessions(let user),
                 .factors(let user), .locks(let user), .kind(let user), .cliLogins(let user),
                 .openIDTokens(let user), .spentCodes(let user), .email(let user),
                 .emailDigest(let user):

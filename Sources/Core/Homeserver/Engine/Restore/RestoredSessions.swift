@@ -70,7 +70,7 @@ struct RestoredSessions {
             .linkedMember, .linkedRoom, .removal, .queuedLock,
             .commandResult, .outboxFloor, .group, .snapshot, .roomHead, .eventByID,
             .eventByTimestamp,
-            .earlyExpiry,
+            .earlyExpiry, .reconciliation,
             .currentState, .stateHistory, .stateLog, .receiptLog, .receipt, .publicRoom, .relation,
             .report, .relationBy, .relationSummary, .threadOrder, .relationTargets, .pendingMember,
             .accessToken, .profile, .scimUser, .emailDigest, .accountData, .filter, .loginToken,
@@ -238,6 +238,7 @@ struct RestoredSessions {
             }
         }
         revocations[subject] = fact
+        requiredLevel = max(requiredLevel, fact.requiredLevel)
     }
 
     /// Returns whether a later fact concerns an account that is active at the restore point.

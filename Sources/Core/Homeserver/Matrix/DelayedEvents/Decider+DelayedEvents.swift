@@ -49,7 +49,7 @@ extension Decider {
         let firstTrusted = keys.generationRows.firstTrusted?.keyID ?? 0
         guard try SealedHeader(of: row.ciphertext[...]).generation.raw >= firstTrusted,
             let device = try rows.device(event.send.sender, deviceID),
-            let token = try rows.token(device.tokenMAC)
+            let token = try rows.token(device.tokenMAC), !token.hasEnded
         else { return true }
         return limits.sessionLifetime.end(loggedInAt: token.loggedInAt, usedAt: token.usedAt) <= now
     }

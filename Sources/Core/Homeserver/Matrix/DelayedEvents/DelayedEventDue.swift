@@ -8,6 +8,7 @@ package struct DelayedEventDue: PartitionMessage {
     package static var kind: UInt8 { 133 }
     package static var introduced: FeatureLevel { .first }
     package var restoreRule: RestoreRule { .undo }
+    package var recoveryRule: RecoveryRule { .lost }
     package var id: DelayedEventID
     package var roomID: RoomID
     /// The ciphertext of the `DelayedEventRow`.

@@ -9,6 +9,7 @@ package struct DeviceListChanged: PartitionMessage {
     package static var kind: UInt8 { 66 }
     package static var introduced: FeatureLevel { .first }
     package var restoreRule: RestoreRule { .undo }
+    package var recoveryRule: RecoveryRule { .reconciled }
     package var userID: UserID
     package var roomID: RoomID
 

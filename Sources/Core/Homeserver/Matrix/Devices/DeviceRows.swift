@@ -38,6 +38,8 @@ package struct TokenRow: Row {
     /// The time of the last recorded use. Most requests are not recorded.
     package var usedAt: WallTime
     package var refreshHistory = RefreshHistory()
+    /// Whether `SessionsEnded` has ended the session.
+    package var hasEnded = false
     package init(
         userID: UserID,
         deviceID: DeviceID,
@@ -61,6 +63,7 @@ package struct TokenRow: Row {
         writer.varint(loggedInAt)
         writer.varint(usedAt)
         refreshHistory.encode(into: &writer)
+        if hasEnded { writer.bool(true) }
     }
     package init(from reader: inout ByteReader) throws(DecodeError) {
         userID = try reader.string()
@@ -70,6 +73,10 @@ package struct TokenRow: Row {
         loggedInAt = try reader.wallTime()
         usedAt = try reader.wallTime()
         refreshHistory = try RefreshHistory(from: &reader)
+        if reader.isAtEnd { return }
+        // False is never written, so such a byte is not part of the row.
+        guard try reader.u8() == 1 else { throw .trailingBytes(1) }
+        hasEnded = true
     }
 }
 

@@ -53,6 +53,7 @@ package struct AliasConfirmed: PartitionMessage {
     package static var kind: UInt8 { 51 }
     package static var introduced: FeatureLevel { .first }
     package var restoreRule: RestoreRule { .undo }
+    package var recoveryRule: RecoveryRule { .lost }
     package var alias: RoomAlias
     package var roomID: RoomID
     package var creator: UserID

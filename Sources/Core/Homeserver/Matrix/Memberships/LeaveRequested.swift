@@ -7,6 +7,7 @@ package struct LeaveRequested: PartitionMessage {
     package static var kind: UInt8 { 65 }
     package static var introduced: FeatureLevel { .first }
     package var restoreRule: RestoreRule { .undo }
+    package var recoveryRule: RecoveryRule { .reconciled }
     package var userID: UserID
     package var roomID: RoomID
     package var userKeyID: UInt64

@@ -8,6 +8,7 @@ package struct MembershipChanged: PartitionMessage {
     package static var introduced: FeatureLevel { .first }
     package var requiredLevel: FeatureLevel { strippedState.map(\.requiredLevel).max() ?? .first }
     package var restoreRule: RestoreRule { .followRoom(self) }
+    package var recoveryRule: RecoveryRule { .reconciled }
     package var userID: UserID
     package var roomID: RoomID
     package var membership: String

@@ -9,6 +9,7 @@ package struct StrippedStateRedacted: PartitionMessage {
     package static var kind: UInt8 { 234 }
     package static var introduced: FeatureLevel { .first }
     package var restoreRule: RestoreRule { .undo }
+    package var recoveryRule: RecoveryRule { .reconciled }
     package var roomID: RoomID
     package var roomVersion: RoomVersion
     package var eventID: EventID

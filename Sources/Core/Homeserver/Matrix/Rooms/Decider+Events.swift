@@ -253,7 +253,7 @@ extension Decider {
     }
 
     /// Returns the facts that report a member event to the member's account.
-    private func membershipMessage(
+    func membershipMessage(
         _ event: StoredEvent,
         _ member: UserID,
         in head: inout RoomHead,

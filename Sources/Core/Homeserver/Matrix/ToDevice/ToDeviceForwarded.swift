@@ -7,6 +7,7 @@ package struct ToDeviceForwarded: PartitionMessage {
     package static var kind: UInt8 { 208 }
     package static var introduced: FeatureLevel { .integrations }
     package var restoreRule: RestoreRule { .undo }
+    package var recoveryRule: RecoveryRule { .lost }
     /// The messages. Each content is encrypted with the recipient's key, as in an inbox, so an
     /// erasure of the recipient also covers the sender's log.
     package var encrypted: SendToDevice
