@@ -67,6 +67,8 @@ struct RestoredLogs {
     var audit = AuditRestoreState()
     /// The partitions of which entries are missing. All their sessions are ended.
     var partitionsWithGaps: Set<PartitionID> = []
+    /// The partitions whose region was cut off. Their sign-outs are unknown, so their sessions end.
+    var stalledPartitions: [PartitionID] = []
     /// The changes of uploaded files to append to each partition.
     var laterFacts: [PartitionID: [Fact]] = [:]
     /// Whether the administrator chose the restore point.
@@ -327,6 +329,7 @@ struct RestoredLogs {
             var facts = changes.facts(
                 of: partition,
                 hasGaps: partitionsWithGaps.contains(partition)
+                    || stalledPartitions.contains(partition)
             )
             if partition == .control {
                 // The old nodes belong to the previous cluster. Their IDs are not reused.
