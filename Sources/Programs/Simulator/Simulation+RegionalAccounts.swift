@@ -174,7 +174,9 @@ extension Simulation {
             }
             throw Violation("every node knows every home", "node \(node.number) lacks \(user)")
         }
-        if let user = accounts.missed.change({ $0.first }) {
+        // A recovery loses accounts and member events, and has its own check of the memberships.
+        func isIntact(_ user: UserID) -> Bool { !recovery.restarted.contains(partition(of: user)) }
+        if let user = accounts.missed.change({ $0 }).first(where: isIntact) {
             throw Violation(
                 "a linearizable read finds every account",
                 "a node did not find \(user)"
@@ -183,8 +185,10 @@ extension Simulation {
         let view = running[0].view()
         for (id, users) in accounts.members.sorted(by: { $0.key < $1.key }) {
             let rows = view.reader(map.partition(of: id))
-            guard let room = try rows.room(id) else { continue }
-            for user in users.sorted() {
+            guard !recovery.restarted.contains(rows.partition), let room = try rows.room(id) else {
+                continue
+            }
+            for user in users.sorted() where isIntact(user) {
                 let event = try rows.state("m.room.member", ByteString(user), in: room)?.event
                 for place in map.all {
                     let row = try view.reader(place).membership(user, id)

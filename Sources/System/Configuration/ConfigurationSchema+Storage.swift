@@ -98,7 +98,7 @@ extension ConfigurationSchema {
                 unless a benchmark of your workload shows a benefit. More partitions add no
                 storage capacity, because every node stores every partition. You cannot change the
                 number after the data directory has been created. Half of the partitions are
-                reserved for the rooms of regions, and stay empty in a cluster without regions.
+                reserved for the data of regions, and stay empty in a cluster without regions.
                 """
             )
         ]

@@ -190,10 +190,20 @@ struct StorageJobTests {
     /// Runs `body` with a node whose rows reference `blob(1)`, but which lacks that file.
     private func withMissingFile(
         peers: [NodeID] = [],
+        isRegional: Bool = false,
         _ body: (TestNode, BlobReplicator, [Job]) async throws -> Void
     ) async throws {
         try await TestNode.run { test in
+            if isRegional {
+                let user = UserID(trusted: "@alice:\(test.node.serverName)")
+                let command = AssignAccountHome(AccountHome(of: user, in: PartitionID(4)))
+                try await test.commands.perform(
+                    .assignAccountHome(command),
+                    in: test.node.partition(of: user)
+                )
+            }
             let alice = try await test.createUser("alice")
+            #expect((test.node.partition(of: alice) == PartitionID(4)) == isRegional)
             let upload = StoreMedia(
                 userID: alice,
                 mediaID: "file",
@@ -234,9 +244,12 @@ struct StorageJobTests {
         }
     }
 
-    @Test("The cleanup job deletes only files that are old and unreferenced")
-    func mediaCleanup() async throws {
-        try await withMissingFile { test, _, jobs in
+    @Test(
+        "The cleanup job deletes only files that are old and unreferenced",
+        arguments: [false, true]
+    )
+    func mediaCleanup(isRegional: Bool) async throws {
+        try await withMissingFile(isRegional: isRegional) { test, _, jobs in
             let old = Date(timeIntervalSinceNow: -2 * 86_400)
             try writeFile(blob(1), modified: old, test)
             try writeFile(blob(2), modified: old, test)

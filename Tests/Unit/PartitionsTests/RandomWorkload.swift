@@ -16,7 +16,7 @@ struct NodeRows {
     }
 
     func home(of id: some ByteStringRepresentable) -> StateReader {
-        reader(map.partition(of: id))
+        reader(map.hashPartition(of: id))
     }
 }
 

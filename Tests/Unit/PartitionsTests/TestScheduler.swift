@@ -288,7 +288,9 @@ struct TestScheduler {
         StateReader(.first(of: partition), disks.state)
     }
 
-    func home(of id: some ByteStringRepresentable) -> StateReader { reader(map.partition(of: id)) }
+    func home(of id: some ByteStringRepresentable) -> StateReader {
+        reader(map.hashPartition(of: id))
+    }
 
     /// Runs iterations until every message has reached its target and every data partition has
     /// keys.
