@@ -32,6 +32,7 @@ RECOVERY_OPTIONS = ("--region-recovery", "--minutes", 0.3)
 #: The options for the planted bugs in code that only some kinds of cluster run.
 BUG_OPTIONS = {
     "no-fence": RECOVERY_OPTIONS,
+    "token-not-reset": RECOVERY_OPTIONS,
     "own-write-ignored": REGION_OPTIONS,
     "home-ignored": ACCOUNT_OPTIONS,
     "to-device-queue-not-loaded": ACCOUNT_OPTIONS,

@@ -273,7 +273,9 @@ extension Simulation {
 
     private func transmit(_ message: PeerMessage, from number: Int, to receiver: NodeID) {
         let target = Int(receiver.raw) - 1
-        guard nodes.indices.contains(target) else { return }
+        guard nodes.indices.contains(target), !losesTail(message, from: number, to: receiver) else {
+            return
+        }
         let delays = network.send(from: number, to: target, on: message.lane, at: now)
         guard delays.once != nil || delays.again != nil else { return }
         let bytes = message.encoded

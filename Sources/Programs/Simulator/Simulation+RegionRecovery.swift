@@ -21,6 +21,8 @@ extension Simulation {
                     + memberships
             )
         }
+        try reconcile()
+        changeVisitor()
         switch recovery.stage {
         case .settling: if isReadyForLoss(of: plan.region) { beginFaults(plan) }
         case .disturbed: if now >= recovery.until { cutRegion(plan) }

@@ -101,7 +101,7 @@ extension Simulation {
         }
     }
 
-    private func changeMembership(of user: UserID, at number: Int) {
+    func changeMembership(of user: UserID, at number: Int) {
         let client = accounts.random.one(of: population.clients)
         guard let keyID = client.keyID, !client.rooms.isEmpty else { return }
         let room = population.rooms[accounts.random.one(of: client.rooms)]

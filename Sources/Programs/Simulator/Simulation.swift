@@ -310,6 +310,7 @@ package final class Simulation {
         try checkSyncClients()
         try checkDevices()
         try checkAccounts()
+        try checkReconciledMemberships()
         try checkDelayedEvents()
         try delivery.checkAcknowledged()
         report.nanoseconds = trueTime.now

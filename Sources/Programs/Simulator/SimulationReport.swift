@@ -14,6 +14,9 @@ package struct SimulationReport: Sendable {
     package var lostRegions = 0
     /// The number of acknowledged writes that the recovery of a region abandoned.
     package var lostWrites = 0
+    /// The numbers of sync tokens and of memberships in accounts that referred to lost entries.
+    package var tokenResets = 0
+    package var repairedMemberships = 0
     /// The number of progress checks while a node was slow and a majority was healthy.
     package var slowNodeChecks = 0
     /// The number of committed entries in the data partitions.
@@ -76,6 +79,8 @@ package struct SimulationReport: Sendable {
         sum.regionalWrites += other.regionalWrites
         sum.slowNodeChecks += other.slowNodeChecks
         sum.lostWrites += other.lostWrites
+        sum.tokenResets += other.tokenResets
+        sum.repairedMemberships += other.repairedMemberships
         sum.lostRegions += other.lostRegions
         sum.dataEntries += other.dataEntries
         sum.snapshots += other.snapshots

@@ -223,7 +223,9 @@ struct WarblerSim: ParsableCommand {
         printLine(summary(of: total, seconds: spent))
         if regionRecovery {
             printLine(
-                "with recoveries: \(total.lostRegions) regions, \(total.lostWrites) lost writes"
+                "with recoveries: \(total.lostRegions) regions, \(total.lostWrites) lost writes, "
+                    + "\(total.tokenResets) reset tokens, "
+                    + "\(total.repairedMemberships) repaired memberships"
             )
             guard total.lostWrites < Int(seeds) else { return }
             printLine("Too little activity: a run must average at least 1 lost write.")

@@ -78,6 +78,7 @@ extension Simulation {
                 messageCount = follower.e2eeInbox.messageCount
                 try follower.receive(try reading.syncNow(request(of: client, follower)), at: now)
             }
+            try checkResets(of: client.user, follower)
             try checkE2EEInbox(of: client, follower.e2eeInbox)
             if let (room, users) = follower.typists.min(by: { $0.key < $1.key }) {
                 throw Violation(

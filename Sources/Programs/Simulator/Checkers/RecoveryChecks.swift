@@ -27,7 +27,8 @@ extension Simulation {
                 )
             case .regionRecoverySet(let set): try observe(set.row)
             case .roomCreated(let room): try check(room.keyID, of: room.roomID.raw, in: partition)
-            case .accountCreated(let user):
+            // The deactivated account that replaces a lost one has no credentials, and the old key.
+            case .accountCreated(let user) where !user.encryptedCredentials.isEmpty:
                 try check(user.keyID, of: user.userID.raw, in: partition)
             default: break
             }

@@ -34,11 +34,16 @@ struct SimulatedSyncClient {
     private(set) var e2eeInbox = E2EEInbox()
     /// The users who are typing, by room. A user remains listed until a response removes the user.
     private(set) var typists: [RoomID: [UserID]] = [:]
+    /// The nodes that the client has polled.
+    private(set) var servers: Set<Int> = []
+    /// The number of initial syncs that the client received in spite of its token.
+    private(set) var resetCount = 0
 
     init(node: Int) { self.node = node }
 
     mutating func beginPoll(at time: UInt64) -> UInt64 {
         poll += 1
+        servers.insert(node)
         ownWrites.beginPoll(at: time)
         return poll
     }
@@ -54,6 +59,14 @@ struct SimulatedSyncClient {
     /// Processes a `/sync` response body.
     mutating func receive(_ body: [UInt8], at time: UInt64) throws {
         let response = try JSONDocument(parsing: body).root
+        // No client changes its push rules, so only an initial sync contains them.
+        let items = response["account_data"]?["events"]?.elements
+        let isFirst =
+            since == nil || items?.contains { $0["type"]?.string == "m.push_rules" } == true
+        if isFirst, since != nil { (rooms, typists, resetCount) = ([:], [:], resetCount + 1) }
+        for room in response["rooms"]?["leave"]?.members.map({ RoomID(trusted: $0.key) }) ?? [] {
+            (rooms[room], typists[room]) = (nil, nil)
+        }
         if let joined = response["rooms"]?["join"] {
             for member in joined.members {
                 let room = RoomID(trusted: member.key)
@@ -63,7 +76,7 @@ struct SimulatedSyncClient {
             }
         }
         ownWrites.receive(response, at: time)
-        try e2eeInbox.receive(response, isFirst: since == nil, at: time)
+        try e2eeInbox.receive(response, isFirst: isFirst, at: time)
         since = response["next_batch"]?.string
     }
 

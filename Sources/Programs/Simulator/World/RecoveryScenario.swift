@@ -72,6 +72,7 @@ struct RecoveryHistory {
     /// The machines of the region that is being lost.
     var doomed: [Int] = []
     var destroyedSurvivor: Int?
+    var reconciliation: ReconciliationAttempt?
     var cutLinks: [DirectedLink] = []
     /// The number of committed steps after which no crash has been drawn yet.
     var newSteps = 0

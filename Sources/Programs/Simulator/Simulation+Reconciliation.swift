@@ -1,0 +1,144 @@
+import Homeserver
+import MatrixModel
+import MultiRaft
+import Partitions
+import Primitives
+import Projections
+import Queries
+import Raft
+
+/// One node's attempt to execute a `ReconciliationPlan`.
+struct ReconciliationAttempt {
+    let node: Int
+    let epoch: UInt64
+    let recovery: UInt64
+    var deadline: UInt64
+    /// The remaining stages, or nil during the read barrier.
+    var stages: ArraySlice<[ReconciliationPlan.Step]>?
+    /// The number of awaited results, or nil after a failure.
+    let awaited = Shared<Int?>(1)
+
+    var record: @Sendable (_ hasSucceeded: Bool) -> Void {
+        { [awaited] hasSucceeded in awaited.change { $0 = hasSucceeded ? $0.map { $0 - 1 } : nil } }
+    }
+}
+
+/// The last phase of a region's recovery, and the checks of memberships and sync tokens.
+extension Simulation {
+    /// Advances the reconciliation as the job does. Any node may begin a plan, and some plans are
+    /// abandoned while their commands are in flight.
+    func reconcile() throws {
+        guard var attempt = recovery.reconciliation else { return beginReconciliation() }
+        recovery.reconciliation = nil
+        let machine = nodes[attempt.node]
+        guard let process = machine.process, machine.processEpoch == attempt.epoch,
+            now < attempt.deadline, let awaited = attempt.awaited.change({ $0 }),
+            !recovery.random.happens(.perMille(10))
+        else { return }
+        if awaited == 0 {
+            if attempt.stages == nil, process.node.view().withheld.isEmpty {
+                let service = process.readPath?.service
+                attempt.stages = try service?.reconciliationStages(of: attempt.recovery)[...]
+            }
+            guard let stage = attempt.stages?.popFirst() else { return }
+            attempt.deadline = now + Span.seconds(5)
+            attempt.awaited.change { $0 = stage.count }
+            for (partition, action) in stage {
+                let id = process.node.mintCommandID()
+                let command = Command(
+                    id: id,
+                    resultLifetime: Command.generatedIDLifetime,
+                    action: action
+                )
+                process.node.submit(command, to: partition) { [record = attempt.record] in
+                    if case .completed = $0 { record(true) } else { record(false) }
+                }
+            }
+            wake(attempt.node)
+        }
+        recovery.reconciliation = attempt
+    }
+
+    private func beginReconciliation() {
+        let number = recovery.random.one(of: present)
+        guard let service = nodes[number].process?.readPath?.service,
+            let due = try? service.recoveryToReconcile()
+        else { return }
+        note("node \(nodes[number].id) begins a reconciliation plan")
+        let attempt = ReconciliationAttempt(
+            node: number,
+            epoch: nodes[number].processEpoch,
+            recovery: due,
+            deadline: now + Span.seconds(5)
+        )
+        service.prepareReconciliation { [record = attempt.record] in record($0 == nil) }
+        recovery.reconciliation = attempt
+        wake(number)
+    }
+
+    /// Lets one of four users without an account join or leave a room, or invites the user.
+    func changeVisitor() {
+        guard recovery.stage != .settling else { return }
+        let user = UserID(trusted: "@visitor\(recovery.random.below(4) as Int):sim.example")
+        changeMembership(of: user, at: recovery.random.one(of: present))
+    }
+
+    /// Returns whether a message is lost because it carries the last entries of the doomed region.
+    /// The outbox messages of those entries still arrive, so the survivors refer to lost positions.
+    func losesTail(_ message: PeerMessage, from number: Int, to receiver: NodeID) -> Bool {
+        guard let plan = options.recovery, plan.loss != .partial, recovery.stage == .disturbed,
+            now + Span.milliseconds(800) >= recovery.until, recovery.doomed.contains(number),
+            !recovery.doomed.contains(where: { nodes[$0].id == receiver }),
+            case .raft(let partition, let raft) = message
+        else { return false }
+        return raft.kind == .append && map.reservedBlock(plan.region).contains(partition)
+    }
+
+    // MARK: Checks
+
+    /// Checks that a client was reset only after it had synced with a lost node, and at most once
+    /// for each restart.
+    func checkResets(of user: UserID, _ client: SimulatedSyncClient) throws(Violation) {
+        guard client.resetCount > 0 else { return }
+        report.tokenResets += client.resetCount
+        let restarts = references.flatMap(\.entries).count { $0.restart != nil }
+        guard client.resetCount > restarts || client.servers.isSubset(of: present) else { return }
+        throw Violation(
+            "clients of surviving nodes get no initial sync",
+            "\(user) was reset \(client.resetCount) times after \(restarts) restarts"
+        )
+    }
+
+    /// Compares the memberships in the final logs of the rooms with those of the accounts.
+    func checkReconciledMemberships() throws(Violation) {
+        guard options.recovery != nil else { return }
+        let facts = references.flatMap(\.entries).flatMap(\.facts)
+        var (rooms, stored): (Set<RoomID>, Set<EventID>) = ([], [])
+        var (inRooms, inAccounts): ([String: EventID], [String: MembershipChanged]) = ([:], [:])
+        for case .eventAppended(let fact) in facts where fact.event.type == "m.room.member" {
+            rooms.insert(fact.roomID)
+            stored.insert(fact.event.eventID)
+            inRooms["\(fact.event.stateKey ?? "") in \(fact.roomID)"] = fact.event.eventID
+        }
+        for case .membershipChanged(let change) in facts {
+            let pair = "\(change.userID) in \(change.roomID)"
+            guard let lost = inAccounts.updateValue(change, forKey: pair),
+                !stored.contains(lost.eventID), stored.contains(change.eventID)
+            else { continue }
+            report.repairedMemberships += 1
+            guard ["leave", "ban"].contains(lost.membership),
+                ![lost.membership, "ban"].contains(change.membership)
+            else { continue }
+            throw Violation("a lost leave or ban wins", "\(pair) became \(change.membership)")
+        }
+        for pair in Set(inRooms.keys).union(inAccounts.keys).sorted() {
+            let own = inAccounts[pair]
+            if let own, !rooms.contains(own.roomID), own.membership == "leave" { continue }
+            guard own?.eventID != inRooms[pair] else { continue }
+            throw Violation(
+                "rooms and accounts agree on memberships",
+                "the account has \(own?.membership ?? "no row") from another event for \(pair)"
+            )
+        }
+    }
+}
