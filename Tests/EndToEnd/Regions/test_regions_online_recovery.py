@@ -199,6 +199,7 @@ def test_region_is_recovered_under_load_and_rebuilt_by_following_the_page(contex
     assert promised and promised | {early, late} <= history and not abandoned & history
     traveller.client = ben
     traveller.check_receives(history)
+    assert traveller.complete_rooms == 2
     assert media.download(anna, file) == content
     if lost == "us":
         assert refusal(mei.clone(survivor.port).sync).status == 401
@@ -300,6 +301,42 @@ def test_fenced_region_stops_when_it_returns_and_keeps_its_data(context):
     cluster.wait_until(lambda status: status["nodes_up"] == "1 of 6", fenced[0])
     fenced[0].cli("cluster", "recover", "--yes", timeout=120)
     assert abandoned in _history(Client.login(fenced[0].port, "mei"), room)
+
+
+@pytest.mark.timeout(300)
+def test_recovery_signs_out_softly_voids_keys_and_resets_only_lost_tokens(context):
+    cluster, home, mei, room = _two_regions(context)
+    anna, kai = Client.register(home.port, "anna"), Client.register(mei.connection.port, "kai")
+    public = mei.create_room(preset="public_chat")
+    anna.join(public)
+    mei.post("/_matrix/client/v3/keys/upload", {"one_time_keys": {f"signed_curve25519:{n}": {"key": n} for n in "ab"}})
+    claim = {"one_time_keys": {mei.user: {mei.device: "signed_curve25519"}}}
+    assert "signed_curve25519" in str(anna.post("/_matrix/client/v3/keys/claim", claim))
+    stayer, traveller = Reader(anna.clone()), Reader(anna.clone(mei.connection.port))
+    stolen = mei.clone(home.port)
+    stayer.check_receives({_send(stolen, public)})
+    cluster.cut("us")
+    _wait_until_down(cluster, "us", home)
+    traveller.check_receives({_send(mei, public) for _ in range(20)})
+    assert "signed_curve25519" in str(kai.post("/_matrix/client/v3/keys/claim", claim))
+    mei.post("/_matrix/client/v3/logout", {})
+    home.cli("user", "lock", "kai")
+    cluster.destroy("us")
+    assert _recover(home, "us", "--yes")["state"] == "complete"
+
+    refused = refusal(stolen.sync)
+    assert (refused.status, refused.response_body["soft_logout"]) == (401, True)
+    assert refusal(lambda: Client.login(home.port, "kai")).errcode == "M_USER_LOCKED"
+    assert "signed_curve25519" not in str(anna.post("/_matrix/client/v3/keys/claim", claim))
+    assert mei.user in anna.sync(stayer.since)["device_lists"]["changed"]
+    mei = Client.login(home.port, "mei", device=mei.device)
+    assert mei.sync()["rooms"]["join"].keys() == {room, public}
+    traveller.client = anna
+    events = {_send(mei, public) for _ in range(30)}
+    for reader in stayer, traveller:
+        reader.complete_rooms = 0
+        reader.check_receives(events)
+    assert (stayer.complete_rooms, traveller.complete_rooms) == (0, 1)
 
 
 @pytest.mark.timeout(600)

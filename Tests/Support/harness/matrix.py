@@ -79,13 +79,15 @@ class Client:
         return client
 
     @classmethod
-    def login(cls, port, user, password="a long password", device_name=None):
+    def login(cls, port, user, password="a long password", device_name=None, device=None):
         client = cls(port)
         body = {
             "type": "m.login.password",
             "identifier": {"type": "m.id.user", "user": user},
             "password": password,
         }
+        if device:
+            body["device_id"] = device
         if device_name:
             body["initial_device_display_name"] = device_name
         client._signed_in(client.post("/_matrix/client/v3/login", body))
