@@ -156,9 +156,11 @@ def test_both_sides_of_a_cut_serve_their_users_without_waiting_for_the_other(con
             assert _fastest(read, count=3) < AT_ONCE_SECONDS, name
         assert client.connection.request("GET", client.room_path(other, "state/m.room.topic/")).status == 404
 
-    _refused(mei, "POST", f"{CLIENT}/login", {"type": "m.login.password", "user": "mei", "password": "a long password"})
-    _refused(mei, "PUT", f"{CLIENT}/user/{quote(mei.user)}/account_data/org.example", {})
-    _refused(mei, "POST", f"{CLIENT}/keys/query", {"device_keys": {anna.user: []}})
+    visitor = anna.clone(remote.port)
+    _refused(visitor, "POST", f"{CLIENT}/login", {"type": "m.login.password", "user": "anna", "password": "a long password"})
+    _refused(visitor, "PUT", f"{CLIENT}/user/{quote(anna.user)}/account_data/org.example", {})
+    mei.set_account_data("org.example", {})
+    mei.post(f"{CLIENT}/keys/query", {"device_keys": {anna.user: []}})
 
     # The home region stays fully usable, also after a restart.
     home.stop()

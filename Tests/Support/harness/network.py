@@ -4,10 +4,15 @@ The test process is attached to the bridge and can reach every node, like a clie
 """
 
 import atexit
+import contextlib
+import ctypes
 import itertools
 import os
 import random
+import socket
 import subprocess
+import threading
+from concurrent.futures import ThreadPoolExecutor
 
 from .prerequisites import needs_root, program, unpacked_command
 from .wire import hosts
@@ -20,6 +25,22 @@ def _run(*words):
     if "Operation not permitted" in done.stderr:
         raise needs_root("configure a network namespace", f"{' '.join(words)}: {done.stderr}")
     assert done.returncode == 0, f"{' '.join(words)}: {done.stderr}"
+
+
+def _in_background(function, *arguments):
+    """Runs a function in a thread, which ends when one of its sockets fails."""
+
+    def run():
+        with contextlib.suppress(OSError):
+            function(*arguments)
+
+    threading.Thread(target=run, daemon=True).start()
+
+
+def _copy(source, target):
+    while data := source.recv(65536):
+        target.sendall(data)
+    target.shutdown(socket.SHUT_WR)
 
 
 class Network:
@@ -94,6 +115,32 @@ class Network:
         self.places[node] = (space, new)
         self._set_address(node, new)
         return new
+
+    @contextlib.contextmanager
+    def sharing_port(self, port):
+        """Makes a loopback port of the test's machine available on the loopback interface of each namespace."""
+
+        def listen(space):
+            with open(f"/run/netns/{space}") as namespace:
+                assert ctypes.CDLL(None).setns(namespace.fileno(), 0) == 0
+            return socket.create_server(("127.0.0.1", port))
+
+        def forward(client):
+            with client, socket.create_connection(("127.0.0.1", port)) as server:
+                _in_background(_copy, client, server)
+                _copy(server, client)
+
+        def accept(listener):
+            while True:
+                _in_background(forward, listener.accept()[0])
+
+        # Only the pool's thread changes its namespace.
+        with contextlib.ExitStack() as stack, ThreadPoolExecutor(1) as pool:
+            for listener in pool.map(listen, [space for space, _ in self.places.values()]):
+                stack.enter_context(listener)
+                stack.callback(listener.shutdown, socket.SHUT_RDWR)
+                _in_background(accept, listener)
+            yield
 
     def lose(self, sender, receiver):
         """Drops all further packets from `sender` to `receiver`."""
