@@ -15,6 +15,7 @@ struct AccountHistory {
     var members: [RoomID: Set<UserID>] = [:]
     /// The existing accounts that a linearizable read did not find.
     let missed = Shared<[UserID]>([])
+    let locks = Shared<[AcknowledgedLock]>([])
 }
 
 /// The workload and the checks of regional accounts. Its commands are not retried, so a creation
@@ -41,7 +42,12 @@ extension Simulation {
         submitOnce(.assignAccountHome(command), to: map.hashPartition(of: user), at: node)
     }
 
-    private func submitOnce(_ action: Command.Action, to partition: PartitionID, at number: Int) {
+    func submitOnce(
+        _ action: Command.Action,
+        to partition: PartitionID,
+        at number: Int,
+        done: @escaping @Sendable (CommandOutcome) -> Void = { _ in }
+    ) {
         guard let process = nodes[number].process, process.readPath != nil,
             nodes[number].pausedUntil <= now
         else { return }
@@ -50,7 +56,7 @@ extension Simulation {
             resultLifetime: Command.generatedIDLifetime,
             action: action
         )
-        process.node.submit(command, to: partition) { _ in }
+        process.node.submit(command, to: partition, done)
         wake(number)
     }
 
@@ -68,6 +74,7 @@ extension Simulation {
         guard let node = nodes[number].process?.node, let path = nodes[number].process?.readPath,
             nodes[number].pausedUntil <= now
         else { return }
+        try logInOrLock(at: number)
         func create(_ id: UserID) {
             let new = CreateAccount(
                 userID: id,
@@ -183,6 +190,7 @@ extension Simulation {
             )
         }
         let view = running[0].view()
+        try checkLoginsAndLocks(in: view.reader)
         for (id, users) in accounts.members.sorted(by: { $0.key < $1.key }) {
             let rows = view.reader(map.partition(of: id))
             guard !recovery.restarted.contains(rows.partition), let room = try rows.room(id) else {

@@ -40,6 +40,8 @@ package struct SimulationReport: Sendable {
     package var regionalAccounts = 0
     /// The number of to-device messages that were queued for another region.
     package var queuedToDevice = 0
+    package var auditedLogins = 0
+    package var queuedLocks = 0
     /// The activity of the long polls in a run with conversations.
     package var syncActivity: [SyncActivity: Int] = [:]
     package var upgradeEvents: [UpgradeEvent: Int] = [:]
@@ -93,6 +95,8 @@ package struct SimulationReport: Sendable {
         sum.offloadedFiles += other.offloadedFiles
         sum.regionalAccounts += other.regionalAccounts
         sum.queuedToDevice += other.queuedToDevice
+        sum.auditedLogins += other.auditedLogins
+        sum.queuedLocks += other.queuedLocks
         sum.syncActivity.merge(other.syncActivity, uniquingKeysWith: +)
         sum.upgradeEvents.merge(other.upgradeEvents, uniquingKeysWith: +)
         sum.settledAfter = max(one.settledAfter, other.settledAfter)

@@ -233,6 +233,7 @@ struct WarblerSim: ParsableCommand {
         }
         if regionalAccounts {
             printLine("with regional accounts: \(total.regionalAccounts) accounts in regions")
+            printLine("\(total.auditedLogins) audited logins, \(total.queuedLocks) queued locks")
             printLine("\(total.queuedToDevice) to-device messages between regions")
             guard min(total.regionalAccounts, total.queuedToDevice) < 2 * Int(seeds) else { return }
             printLine("Too little activity: a run must average at least 2 of each.")

@@ -32,7 +32,10 @@ extension Simulation {
             for record in references[slots[partition]].entries {
                 let facts = record.facts
                 for case .auditEntryAdded(let line) in facts {
-                    balance[ByteString(AuditEntry(line.leaf)?.action ?? ""), default: 0] -= 1
+                    let action = AuditEntry(line.leaf)?.action ?? ""
+                    if !action.hasPrefix(Self.loginPrefix) {
+                        balance[ByteString(action), default: 0] -= 1
+                    }
                 }
                 for case .aliasConfirmed(let fact) in facts
                 where fact.alias.raw.hasPrefix(AuditedActions.prefix) {
