@@ -42,7 +42,8 @@ extension Simulation {
     func roomPartitions(at number: Int) -> [PartitionID] {
         guard options.regions != nil else { return map.all }
         // Rooms wait for the policy, because they would otherwise all be in shared partitions.
-        guard let topology = nodes[number].process?.node.topology, topology.isMultiRegion else {
+        guard let topology = nodes[number].process?.node.topology, topology.effectivePolicy != nil
+        else {
             return []
         }
         return topology.roomPartitions(in: topology.region(of: nodes[number].id))

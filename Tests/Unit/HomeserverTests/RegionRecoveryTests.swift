@@ -63,6 +63,7 @@ struct RegionRecoveryTests {
         let row = try #require(try leader.reader.regionRecovery())
         #expect(row.number == 1 && row.fenced == [NodeID(5)])
         #expect(try leader.reader.node(NodeID(5))?.state == .removed)
+        #expect(try leader.reader.topology(PartitionMap(count: 4)).isMultiRegion)
     }
 
     @Test(

@@ -46,8 +46,9 @@ package struct Topology: Hashable, Sendable {
     /// The policy that applies. It is nil if no member is in the home region, as after a restore
     /// or a recovery in another region.
     package let effectivePolicy: PlacementPolicy?
-    /// Whether a policy applies and the members are in at least two regions.
-    package let isMultiRegion: Bool
+    /// Whether a policy applies and the members are in at least two regions. A lost region counts
+    /// until it is recovered, because requests must not wait for its partitions.
+    package fileprivate(set) var isMultiRegion: Bool
     /// The time until which leaders stay where an administrator has moved them.
     package let balancingPausedUntil: WallTime
 
@@ -229,12 +230,16 @@ extension StateReader {
                 isDraining: row.state == .draining
             )
         }
-        return Topology(
+        var topology = Topology(
             map,
             members: members,
             regions: stored.regions,
             policy: stored.policy,
             balancingPausedUntil: stored.balancingPausedUntil
         )
+        if topology.effectivePolicy != nil, try regionRecovery()?.phase ?? .complete != .complete {
+            topology.isMultiRegion = true
+        }
+        return topology
     }
 }
