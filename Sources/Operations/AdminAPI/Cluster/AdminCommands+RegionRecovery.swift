@@ -58,7 +58,8 @@ extension AdminCommands {
         try addContents(of: recovery.partitions, to: &response)
         response.nextStep =
             recovery.phase == .complete
-            ? "To rebuild the region, see `warbler guide RecoverFromRegionLoss`."
+            ? "Repeat any lost legal holds, and then run `warbler retention resume`. To rebuild "
+                + "the region, see `warbler guide RecoverFromRegionLoss`."
             : advice(during: recovery)
         return response
     }

@@ -15,18 +15,19 @@ package import RocksKeyValue
 /// server has lost data or was rolled back, the backup is more valuable than what would replace it.
 extension SnapshotSource {
     /// Returns the timestamp of the last shipped entry of each partition.
+    ///
+    /// - Parameter earlier: The timestamps in the previous manifest.
     func clocks(
-        of manifest: BackupManifest,
+        of ends: [PartitionID: LogIndex],
+        earlier: [PartitionID: HybridTimestamp] = [:],
         in cut: LogCut<RocksView>
     ) throws -> [PartitionID: HybridTimestamp] {
         var clocks: [PartitionID: HybridTimestamp] = [:]
-        for (partition, last) in manifest.ends {
+        for (partition, last) in ends {
             // Another node may have shipped more entries of a partition before it stalled.
             let isAhead = cut.stalled.contains(partition) && last > cut.ends[partition] ?? .zero
             clocks[partition] =
-                isAhead
-                ? manifest.writerSummary.clocks[partition]
-                : try cut.knownClock(of: partition, at: last)
+                isAhead ? earlier[partition] : try cut.knownClock(of: partition, at: last)
         }
         return clocks
     }

@@ -418,7 +418,11 @@ final class TargetShipper: @unchecked Sendable {
         expire(&next, outside: shipment.window, at: shipment.now)
         if let media { next.files = try media.waiting() }
         next.check.forgetObjects(outside: next.chains)
-        next.writerSummary.clocks = try source.clocks(of: next, in: shipment.cut)
+        next.writerSummary.clocks = try source.clocks(
+            of: next.ends,
+            earlier: next.writerSummary.clocks,
+            in: shipment.cut
+        )
         try checkIdentity(of: target)
         try checkNotStopped()
         try manifests.write(next, to: target, signedBy: keys.signer)
