@@ -138,6 +138,7 @@ def test_lost_region_is_recovered_offline_by_following_the_how_to_page(context, 
     cluster = server.cluster
     chosen, *others = cluster.in_region(surviving)
     page = HowTo("RecoverRegionOffline", {"TARGET": server.target, "warbler-recovery.txt": server.key, "REGION": surviving})
+    mei = Client.register(cluster.nodes["us1"].port, "mei")
     server.send(*server.rooms)
     first_sent = server.sent[-1][2]
     server.send_until(server.rooms, lambda: _restorable_until(chosen) > first_sent + 2, "the backup is current")
@@ -168,6 +169,8 @@ def test_lost_region_is_recovered_offline_by_following_the_how_to_page(context, 
     for room, event, acknowledged_at in server.missing(chosen):
         assert room not in healthy_rooms and acknowledged_at > complete_until, f"{event} of the room {room} is lost"
     server.check_writable(chosen)
+    whoami = mei.clone(chosen.port).connection.request("GET", "/_matrix/client/v3/account/whoami")
+    assert whoami.status == (401 if lost == "us" else 200), "only a lost region's accounts are signed out"
 
     page.run(chosen, "backup start")
     page.run(chosen, "cluster placement --clear")

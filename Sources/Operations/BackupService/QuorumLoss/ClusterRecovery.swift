@@ -59,6 +59,10 @@ package struct ClusterRecovery: Sendable {
                     by: view.links,
                     keys: &keys
                 )
+                survivor.partitionsWithGaps = partitionsOfLostRegions(
+                    status,
+                    isForced: request.force
+                )
                 return try run(&survivor, request, status.groups, progress)
             }
             if let result {
@@ -136,6 +140,22 @@ package struct ClusterRecovery: Sendable {
             entries: Int64(written.records),
             corruptEntries: Int64(survivor.lost)
         )
+    }
+
+    /// Returns the data partitions that a lost region may have changed for a long time while it was
+    /// cut off. The home region counts only if the evidence of such a cut is ignored.
+    private func partitionsOfLostRegions(
+        _ status: ClusterStatus,
+        isForced: Bool
+    ) -> Set<PartitionID> {
+        let topology = node.topology
+        return Set(node.map.all).filter { partition in
+            guard topology.goal(of: partition) == .zone,
+                let region = topology.region(of: partition),
+                isForced || !topology.followsControl(partition)
+            else { return false }
+            return !topology.members(in: region).contains { status.isUp($0.id) }
+        }
     }
 
     private func checkMajorityIsLost() throws(AdminFailure) {

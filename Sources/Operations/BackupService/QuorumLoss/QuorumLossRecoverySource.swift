@@ -28,6 +28,7 @@ struct QuorumLossRecoverySource: RestoreSource {
 
     let manifest: SnapshotManifest
     let agreed: AgreedEnd?
+    var partitionsWithGaps: Set<PartitionID> = []
     private let source: SnapshotSource
     private let cut: LogCut<RocksView>
     private let tails: [PartitionID: Tail]

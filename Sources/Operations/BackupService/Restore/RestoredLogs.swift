@@ -77,7 +77,9 @@ struct RestoredLogs {
     var mayLackHolds = false
 
     /// Whether no message expires after the restore until an administrator resumes expiry.
-    var pausesExpiry: Bool { isPointInTime || mayLackHolds || !partitionsWithGaps.isEmpty }
+    var pausesExpiry: Bool {
+        isPointInTime || mayLackHolds || !partitionsWithGaps.isEmpty || !stalledPartitions.isEmpty
+    }
 
     init(
         _ manifest: SnapshotManifest,
