@@ -186,7 +186,11 @@ extension ReplicaScheduler {
     ) throws {
         guard id != .control else { return }
         guard let lead = lead(of: .keys) else { return }
-        let low = settings.keysLow
+        // A region that is cut off receives no keys, and each of its new rooms needs one.
+        let isRemote =
+            topology.isMultiRegion && topology.goal(of: id) == .zone
+            && topology.region(of: id) != topology.region(of: PartitionID.keys)
+        let low = settings.keysLow * (isRemote ? 8 : 1)
         let isShort = try with(id) { replica in
             guard reading.tick >= replica.nextKeyRequestTick else { return false }
             return try replica.decider.keysLeft() < low

@@ -208,7 +208,9 @@ extension AccountAdministration {
         }
         var unconfirmed: Set<ByteString> = []
         let checked = try await members(lockedBy: .byOIDC) { account in
-            guard let isConfirmed = try accounts.isConfirmed(account) else { return [] }
+            guard gateway.reading.isReachable(account.userID),
+                let isConfirmed = try accounts.isConfirmed(account)
+            else { return [] }
             if !isConfirmed { unconfirmed.insert(ByteString(account.userID)) }
             return [account.userID.raw]
         }

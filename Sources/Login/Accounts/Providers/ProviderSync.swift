@@ -154,6 +154,9 @@ package final class ProviderSync: @unchecked Sendable {
                 changed += 1
             } catch let error as MatrixError where error == .lastOwner {
                 logger.log(.warning, "provider does not confirm the last owner; account not locked")
+            } catch let error as MatrixError where error == .unreachable {
+                // An unlock waits for the account's region, and must not stop the rest of the sync.
+                continue
             } catch {
                 failure = error
             }

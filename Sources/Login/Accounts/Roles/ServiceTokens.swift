@@ -97,6 +97,9 @@ package struct ServiceTokenVerifier: Sendable {
         else { throw Self.invalidServiceToken }
         switch try await state(of: token) {
         case .active:
+            // The creator's region may have locked the account during a network cut.
+            let home = commands.node.partition(of: token.creator)
+            guard !call.gateway.tokenFreshness.isLost(home) else { throw MatrixError.unreachable }
             // Each token has its own limit, so a stolen one cannot block its revocation.
             return CredentialHolder(
                 of: token,

@@ -264,7 +264,7 @@ final class DetectionResponder {
                     )
                 }
             }
-        } catch let error as MatrixError where error.isFinal {
+        } catch let error as MatrixError where error.isFinal || error == .unreachable {
             one.response = .alert
             one.detection.evidence +=
                 error == .lastOwner
