@@ -4,6 +4,7 @@ import Partitions
 import Primitives
 import Projections
 import Raft
+import TestLiterals
 import Testing
 
 /// Tests that messages between partitions take effect even when leaders change.
@@ -154,6 +155,37 @@ struct DeliveryTests {
         try host.settle()
         #expect(try members(of: room, host) == 2, "the other account's name arrives")
         guard case .completed = try rename(alice.userID, 7) else { throw TestScheduler.Stuck() }
+    }
+
+    @Test("Key changes neither fill a queue between regions nor are rejected by a full one")
+    func distantKeyChanges() throws {
+        let (user, target) = (RoomCreation.alice, PartitionID(3))
+        var settings = SchedulerSettings()
+        (settings.outboxMessagesMax, settings.outboxStalledTicks) = (2, 5)
+        var host = try TestScheduler(Disks(), seed: 1, shared: target, settings: settings)
+        try RoomCreation.account(user, on: &host)
+        try host.settle()
+        _ = try create(by: try RoomCreation.member(user, host), in: target, on: &host)
+        try host.settle()
+        let login = AddDevice(userID: user, deviceID: "D", tokenMAC: [1], displayName: nil)
+        let rename = Command.Action.setProfile(
+            SetProfile(userID: user, displayName: "A", avatarURL: nil)
+        )
+        func upload(_ number: Int) -> Command.Action {
+            let keys = Array(#"{"keys":{},"signatures":\#(number)}"#.utf8)
+            return .uploadKeys(
+                UploadKeys(userID: user, deviceID: "D", published: keys, oneTime: [])
+            )
+        }
+
+        host.peers = { $0.kind == .append ? nil : TestScheduler.agree($0) }
+        let actions = [.addDevice(login), upload(1), upload(2), rename, rename, rename, upload(3)]
+        let home = host.map.hashPartition(of: user)
+        for (number, action) in actions.enumerated() {
+            let outcome = try host.perform(command(UInt64(10 + number), action), in: home)
+            let isAccepted = if case .completed = outcome { true } else { false }
+            #expect(isAccepted == (number != 5), "command \(number)")
+        }
     }
 
     @Test("A new display name reaches many rooms a few at a time, and their updates are batched")

@@ -57,10 +57,27 @@ struct Outbox: Sendable {
     ///
     /// - Returns: Whether the response to the command waits for the message.
     @discardableResult
-    mutating func add(_ slot: OutboxSlot, _ fact: [UInt8], of account: ByteString?) -> Bool {
+    mutating func add(
+        _ slot: OutboxSlot,
+        _ fact: [UInt8],
+        of account: ByteString?,
+        isInherited: Bool = false
+    ) -> Bool {
         let isStalled = stalled.contains(slot.target)
+        // A day's device list updates must not close a queue between regions. Nor must the excess
+        // of one account, which a new leader cannot recognize among the messages that it inherits.
+        let isCounted =
+            !map.areDistant(source, slot.target)
+            || !(isInherited || fact.first == DeviceListChanged.kind)
         queues[slot.target, default: OutboxQueue()]
-            .add(slot.sequence, fact, of: account, isStalled: isStalled, tick: ticks)
+            .add(
+                slot.sequence,
+                fact,
+                of: account,
+                isCounted: isCounted,
+                isStalled: isStalled,
+                tick: ticks
+            )
         waiting.insert(slot.target)
         switch fact.first {
         // The sender cannot see these effects, so they are not worth a round trip between regions.
@@ -100,10 +117,16 @@ struct Outbox: Sendable {
         {
             return true
         }
-        // A new device must be able to publish its keys, whatever other users have queued.
-        let isExempt =
-            queued.message.first == DeviceListChanged.kind && map.areDistant(source, target)
-        return full.contains(target) && !isExempt
+        guard full.contains(target) else { return false }
+        guard map.areDistant(source, target) else { return true }
+        // Whatever other users have queued during a cut, a new device must be able to publish its
+        // keys, and a moderator to remove a member.
+        var reader = ByteReader(queued.message)
+        switch try? Fact(from: &reader) {
+        case .deviceListChanged: return false
+        case .membershipChanged(let change): return !["leave", "ban"].contains(change.membership)
+        default: return true
+        }
     }
 
     /// Returns the last awaited message for each target that has not applied it.
@@ -194,6 +217,8 @@ struct Outbox: Sendable {
                 if let account, used.reaches(share) {
                     exhausted[account, default: []].insert(target)
                 }
+            }
+            for (account, used) in queue.counted {
                 total.count += account == nil ? used.count : min(used.count, share.count)
                 total.bytes += account == nil ? used.bytes : min(used.bytes, share.bytes)
             }

@@ -30,7 +30,7 @@ struct OutboxQueue: Sendable {
     }
 
     private enum Content: Sendable {
-        case fact([UInt8], account: ByteString?)
+        case fact([UInt8], account: ByteString?, isCounted: Bool)
         /// To-device messages stay on disk, because they can accumulate for a day.
         case toDevice(sender: ByteString, bytes: Int, isBurst: Bool)
 
@@ -65,6 +65,8 @@ struct OutboxQueue: Sendable {
     /// The usage of each account, without to-device messages. The key is nil for the messages of
     /// the server itself and of earlier leaders.
     private(set) var usage: [ByteString?: Usage] = [:]
+    /// The part of `usage` that counts towards the limits of the whole queue.
+    private(set) var counted: [ByteString?: Usage] = [:]
     private(set) var toDeviceUsage: [ByteString: ToDeviceUsage] = [:]
     /// The sum of `toDeviceUsage`.
     private(set) var toDeviceBytes = 0
@@ -78,11 +80,12 @@ struct OutboxQueue: Sendable {
         _ sequence: UInt64,
         _ fact: [UInt8],
         of account: ByteString?,
+        isCounted: Bool,
         isStalled: Bool,
         tick: UInt64
     ) {
         if isEmpty { progressTick = tick }
-        var content = Content.fact(fact, account: account)
+        var content = Content.fact(fact, account: account, isCounted: isCounted)
         if let sender = ToDeviceForwarded.sender(of: fact) {
             content = .toDevice(
                 sender: sender,
@@ -107,10 +110,14 @@ struct OutboxQueue: Sendable {
     /// Adds a message to the usage, or subtracts it if `sign` is -1.
     private mutating func count(_ content: Content, times sign: Int) {
         switch content {
-        case .fact(let fact, let account):
+        case .fact(let fact, let account, let isCounted):
             usage[account, default: Usage()].count += sign
             usage[account]?.bytes += sign * fact.count
             if usage[account]?.count == 0 { usage[account] = nil }
+            guard isCounted else { return }
+            counted[account, default: Usage()].count += sign
+            counted[account]?.bytes += sign * fact.count
+            if counted[account]?.count == 0 { counted[account] = nil }
         case .toDevice(let sender, let bytes, let isBurst):
             toDeviceBytes += sign * bytes
             toDeviceUsage[sender, default: ToDeviceUsage()].bytes += sign * bytes
@@ -136,7 +143,7 @@ struct OutboxQueue: Sendable {
             guard position == 0 || weight <= slots * Self.slotBytes else { break }
             if position >= inFlight {
                 var next = OutgoingMessage(sequence: message.sequence, after: previous)
-                if case .fact(let fact, _) = message.content { next.fact = fact }
+                if case .fact(let fact, _, _) = message.content { next.fact = fact }
                 outgoing.append(next)
             }
             previous = message.sequence

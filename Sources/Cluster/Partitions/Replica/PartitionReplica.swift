@@ -269,7 +269,12 @@ package struct PartitionReplica: Sendable {
         }
         try decider.rows.outbox { target, sequence, message in
             guard sequence > deleted[target.raw] ?? 0 else { return true }
-            outbox.add(OutboxSlot(target: target, sequence: sequence), message, of: nil)
+            outbox.add(
+                OutboxSlot(target: target, sequence: sequence),
+                message,
+                of: nil,
+                isInherited: true
+            )
             return true
         }
         hasOutbox = true

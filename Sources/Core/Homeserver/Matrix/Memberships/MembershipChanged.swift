@@ -127,7 +127,10 @@ package struct MembershipChanged: PartitionMessage {
             try !isIn(decider.rows.membership(userID, roomID)?.membership ?? "")
         else { return .recorded }
         let changed = try decider.rows.counter(decider.rows.keys.keyUpdates(userID, of: userID))
-        let isRecent = changed > 0 && context.nextIndex.raw - changed < Self.recentEntryCount
+        // A message from another region can have waited through a network cut of any length.
+        let isDistant = decider.map.areDistant(PartitionID(roomPartition), decider.partition)
+        let isRecent =
+            changed > 0 && (isDistant || context.nextIndex.raw - changed < Self.recentEntryCount)
         // An in-flight change to the account may affect its devices.
         guard isRecent || decider.busyScopes[ByteString(userID)] != nil else { return .recorded }
         let notification = DeviceListChanged(userID: userID, roomID: roomID)
