@@ -17,6 +17,8 @@ struct ReconciliationAttempt {
     var stages: ArraySlice<[ReconciliationPlan.Step]>?
     /// The number of awaited results, or nil after a failure.
     let awaited = Shared<Int?>(1)
+    /// The commands to submit next, including those that `CommandClient` would retry.
+    let unsent = Shared<[(PartitionID, Command)]>([])
 
     var record: @Sendable (_ hasSucceeded: Bool) -> Void {
         { [awaited] hasSucceeded in awaited.change { $0 = hasSucceeded ? $0.map { $0 - 1 } : nil } }
@@ -33,7 +35,7 @@ extension Simulation {
         let machine = nodes[attempt.node]
         guard let process = machine.process, machine.processEpoch == attempt.epoch,
             now < attempt.deadline, let awaited = attempt.awaited.change({ $0 }),
-            !recovery.random.happens(.perMille(10))
+            options.recovery?.isCalm == true || !recovery.random.happens(.perMille(5))
         else { return }
         if awaited == 0 {
             if attempt.stages == nil, process.node.view().withheld.isEmpty {
@@ -41,7 +43,7 @@ extension Simulation {
                 attempt.stages = try service?.reconciliationStages(of: attempt.recovery)[...]
             }
             guard let stage = attempt.stages?.popFirst() else { return }
-            attempt.deadline = now + Span.seconds(5)
+            attempt.deadline = now + Span.seconds(10)
             attempt.awaited.change { $0 = stage.count }
             for (partition, action) in stage {
                 let id = process.node.mintCommandID()
@@ -50,8 +52,19 @@ extension Simulation {
                     resultLifetime: Command.generatedIDLifetime,
                     action: action
                 )
-                process.node.submit(command, to: partition) { [record = attempt.record] in
-                    if case .completed = $0 { record(true) } else { record(false) }
+                attempt.unsent.change { $0.append((partition, command)) }
+            }
+        }
+        let due = attempt.unsent.change { $0 }
+        attempt.unsent.change { $0 = [] }
+        for (partition, command) in due {
+            process.node.submit(command, to: partition) {
+                [record = attempt.record, unsent = attempt.unsent] outcome in
+                switch outcome {
+                case .completed: record(true)
+                case .rejected: record(false)
+                case .unavailable, .outcomeUnknown:
+                    unsent.change { $0.append((partition, command)) }
                 }
             }
             wake(attempt.node)
