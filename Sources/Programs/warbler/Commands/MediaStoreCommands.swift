@@ -118,7 +118,13 @@ struct MediaStoreRemove: ParsableCommand {
                 cancelled: "Cancelled. The media store is unchanged."
             )
         }
-        node.showChange(try node.call(\.mediaStoreRemove, .init(force: force)))
+        let status = try node.call(\.mediaStoreRemove, .init(force: force))
+        guard force else { return node.showChange(status) }
+        node.show(
+            status,
+            asText: "The cluster has given up its media store. Do not delete the store, because it "
+                + "may hold the only copies of some files."
+        )
     }
 }
 
@@ -141,6 +147,6 @@ extension NodeOptions {
 
     fileprivate func showStore(_ status: MediaStoreStatus) {
         guard status.state == .absent else { return show(status) }
-        show(status, asText: "The cluster has no media store. Every node keeps all files.")
+        show(status, asText: "The cluster has no media store. New files stay on the nodes.")
     }
 }
