@@ -160,10 +160,15 @@ def test_erasing_a_room_deletes_no_file_that_another_room_may_use(context):
     anna.send(other, "shared-again", shared)
     redact(anna, other, anna.send(other, "redacted-again", redacted))
     bert.send(bert.create_room(), "1", forwarded)
+    avatar, emote, delayed = (post_file(anna, erased, text)[0] for text in (b"avatar", b"emote", b"delayed"))
+    carl = Client.register(third.port, "carl")
+    carl.put(f"/_matrix/client/v3/profile/{carl.user}/avatar_url", {"avatar_url": avatar})
+    carl.put(f"/_matrix/client/v3/user/{carl.user}/account_data/im.ponies.user_emotes", {"images": {"a": {"url": emote}}})
+    anna.put(anna.room_path(other, "send/m.room.message/later?org.matrix.msc4140.delay=600000"), {"msgtype": "m.text", "body": delayed})
     result = erase(erased)
     assert "warbler media purge" in result["next_step"]
     wait_for_audit_entry(first, action="media.keep", subject=erased)
-    assert stored() == {shared: False, forwarded: False}
+    assert stored() == dict.fromkeys([shared, forwarded, avatar, emote, delayed], False)
     assert media.download(bert, forwarded.removeprefix("mxc://")) == b"forwarded"
     for kept in result["kept_files"]:
         assert kept in first.cli("audit", "list", "--action", "media.keep", "--json").stdout

@@ -11,8 +11,8 @@ package struct MediaListItem: Sendable {
 }
 
 extension ReadService {
-    /// Returns the files that are not their uploader's avatar, and to which no readable event of
-    /// another room refers. In the worst case, this reads the events of all rooms once.
+    /// Returns the files to which no avatar, account data or readable event of another room
+    /// refers. In the worst case, this reads all accounts and the events of all rooms once.
     ///
     /// - Parameter files: Media IDs by user. IDs that the user did not upload are ignored.
     /// - Returns: `isCertain` is false if another room has an end-to-end encrypted event, which
@@ -26,7 +26,20 @@ extension ReadService {
         let view = try await latest(in: Set(map.all), .linearizable)
         for (user, ids) in files {
             let own = try ids.filter { try view.home(of: user).media($0.raw)?.userID == user }
-            unused.formUnion(own.subtracting(try view.avatarMediaIDs(of: user)))
+            unused.formUnion(own)
+        }
+        for user in try view.accounts().map(\.userID) where !unused.isEmpty {
+            unused.subtract(try view.avatarMediaIDs(of: user))
+            for item in try view.home(of: user).accountData(user) where item.roomID != excluded {
+                let content = try view.accountData(user, item.roomID, item.type)
+                unused.subtract(view.mediaIDs(in: content ?? []))
+            }
+            for send in try view.delayedEvents(of: user).map(\.event.send)
+            where send.roomID != excluded {
+                unused.subtract(view.mediaIDs(in: send.draft.content))
+                if send.draft.type == "m.room.encrypted" { isCertain = false }
+            }
+            await Task.yield()
         }
         for reader in map.all.map({ view.reader($0) }) {
             for (roomID, _) in try reader.named(reader.keys.rooms, as: RoomID.self) {
