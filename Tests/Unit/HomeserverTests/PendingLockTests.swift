@@ -88,6 +88,18 @@ struct PendingLockTests {
         #expect(try cut.stored == (isLockedElsewhere ? .byAdministrator : []))
     }
 
+    @Test("A withdrawal keeps a direct lock that followed its own lock", arguments: [false, true])
+    func lateWithdrawal(isUnlockedFirst: Bool) throws {
+        var cut = try Cut()
+        try cut.request(true)
+        try cut.heal()
+        if isUnlockedFirst { try cut.setDirectly(false) }
+        try cut.setDirectly(true)
+        try cut.request(false)
+        try cut.heal()
+        #expect(try cut.stored == .byAdministrator)
+    }
+
     @Test("A queued lock does not affect another account with the same name")
     func reusedName() throws {
         var cut = try Cut()

@@ -65,6 +65,19 @@ package struct LockAccount: CommandPayload {
         in decider: inout Decider,
         _ context: DecisionContext
     ) throws -> Decision {
+        let decision = try decideChange(in: &decider, context)
+        guard let confirmation = try confirmationOfQueuedLock(in: decider, context) else {
+            return decision
+        }
+        return switch decision {
+        case .append(let facts, let result): .append(facts + [confirmation], result)
+        case .repeated: .append([confirmation], .done)
+        default: decision
+        }
+    }
+
+    /// Decides the change of the account alone.
+    func decideChange(in decider: inout Decider, _ context: DecisionContext) throws -> Decision {
         if let moved = decider.redirect(userID) { return moved }
         guard let account = try decider.rows.account(userID), !account.isDeactivated else {
             return .rejected(.notFound("User not found"))

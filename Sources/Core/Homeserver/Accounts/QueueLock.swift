@@ -94,7 +94,7 @@ package struct LockRequested: PartitionMessage {
         guard try rows.account(lock.userID)?.keyID == request.keyID,
             try lock.isLocked || rows[rows.keys.queuedLock(lock)] != nil
         else { return .recorded }
-        switch try lock.decide(in: &decider, context) {
+        switch try lock.decideChange(in: &decider, context) {
         case .append(let facts, _):
             return .replaced(facts + [.lockRequested(with(lock.isLocked ? .locked : .received))])
         case .parked: return .parked
@@ -111,6 +111,19 @@ package struct LockRequested: PartitionMessage {
         case .queued, .received: rows.delete(key)
         }
         rows.notify(.locked(userID: request.lock.userID))
+    }
+}
+
+extension LockAccount {
+    /// Returns the fact that protects this lock from the withdrawal of an equal queued lock, which
+    /// may still be on its way. Returns nil if no queued lock has locked the account.
+    func confirmationOfQueuedLock(in decider: Decider, _ context: DecisionContext) throws -> Fact? {
+        let rows = decider.rows
+        guard isLocked, try rows[rows.keys.queuedLock(self)] != nil,
+            let account = try rows.account(userID)
+        else { return nil }
+        let request = QueueLock(self, keyID: account.keyID, home: decider.partition)
+        return .lockRequested(LockRequested(request, at: context.logTime, stage: .received))
     }
 }
 
