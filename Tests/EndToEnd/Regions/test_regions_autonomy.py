@@ -1,6 +1,7 @@
 """Logins, uploads, restarts and locks in a region that is cut off from the home region."""
 
 import time
+from urllib.parse import urlencode
 
 import pytest
 
@@ -195,12 +196,12 @@ def test_console_and_scim_queue_locks_and_a_withdrawal_keeps_the_other_sides_loc
     wait_locked(mei, europe + asia, False)
 
 
-def test_ldap_and_oidc_users_log_in_during_a_cut_and_ldap_queues_locks(context):
+def test_ldap_and_oidc_users_log_in_during_a_cut_and_providers_queue_revocations(context):
     directory = context.cleanup.enter_context(LDAPServer(context.scratch / "directory", [ADA, BOB]))
     base, port = f"http://127.0.0.1:{free_port()}", free_port()
     provider = context.cleanup.enter_context(Lemonldap(context.scratch / "provider", port, f"{base}{PAGES}/callback/company"))
     settings = provider_settings(provider.issuer)
-    settings["oidc_providers"][0] |= {"sync_groups": True, "groups_claim": "teams"}
+    settings["oidc_providers"][0] |= {"sync_groups": True, "groups_claim": "teams", "logout_revokes_devices": True}
     ldap = directory.settings(sync_interval_seconds=1)
     cluster, europe, asia = start_regions(context, server={"public_base_url": base}, ldap=ldap, **settings)
     for shared in (port, directory.tls_port):
@@ -216,11 +217,15 @@ def test_ldap_and_oidc_users_log_in_during_a_cut_and_ldap_queues_locks(context):
     sign_in("Sales")
     Client.login(asia[0].port, "ada", ADA["password"])
     cut(cluster)
-    assert device_of(asia[1].port, sign_in("Sales", "Board")["access_token"]) == "PHONE"
+    phone = Client(asia[1].port, token=sign_in("Sales", "Board")["access_token"])
+    assert device_of(asia[1].port, phone.token) == "PHONE"
     ada = Client.login(asia[1].port, "ada", ADA["password"])
     assert refusal(Client.login, asia[1].port, "bob", BOB["password"]).status == 503
 
     directory.set_active("ada", False)
     eventually(lambda: cli_json(europe[0], "user", "show", "ada").get("lock_pending"), "the lock is queued", 90, interval=1)
+    form = urlencode({"logout_token": provider.logout_token("dwho", "1")}).encode()
+    assert Client(europe[0].port).connection.request("POST", f"{PAGES}/logout/company", form).status == 200
     cluster.heal()
     wait_locked(ada, asia)
+    eventually(lambda: status_of(asia[1], f"{CLIENT}/account/whoami", phone) == 401, "the logout arrives")

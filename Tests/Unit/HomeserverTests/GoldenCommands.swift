@@ -460,6 +460,15 @@ struct GoldenCommand: Sendable, CustomStringConvertible {
             hex: "45010440613a740101090003"
         ),
         GoldenCommand(
+            action: .queueLogout(
+                QueueLogout(
+                    LogoutRequested(userID: alice, keyID: 9, removesDevices: true),
+                    home: PartitionID(3)
+                )
+            ),
+            hex: "63010440613a7409010003"
+        ),
+        GoldenCommand(
             action: .audited(Audited(.beginAuditMonth(BeginAuditMonth(5)), draft)),
             hex: "7801016109737563636565646564010440613a74000000000001016e01760001020304007b0105"
         ),

@@ -335,6 +335,10 @@ struct GoldenFact: Sendable, CustomStringConvertible {
             ),
             hex: "06010440613a7401010900030502"
         ),
+        GoldenFact(
+            fact: .logoutRequested(LogoutRequested(userID: alice, keyID: 9, removesDevices: true)),
+            hex: "63010440613a740901"
+        ),
         GoldenFact(fact: .auditEntryAdded(AuditEntryAdded(leaf: [1, 2])), hex: "7801020102"),
         GoldenFact(fact: .checkpointSigned(CheckpointSigned(note: "n")), hex: "7901016e"),
         GoldenFact(

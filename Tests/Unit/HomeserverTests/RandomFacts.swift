@@ -390,6 +390,8 @@ struct RandomFacts {
         case 12 where below(5) == 0: return .partitionReconciled(.init(recovery: latest.raw))
         case 12 where below(4) == 0:
             return .sessionsEnded(.init(userID: user, deviceIDs: [device()], passwordVersion: 9))
+        case 12 where below(4) == 0:
+            return .logoutRequested(.init(userID: user, keyID: 9, removesDevices: true))
         case 12: return pusherFact(of: user)
         case 9 where below(3) == 0:
             let last = NamedKey(name: "\(one(of: ["a", "b"])):\(below(9))", content: sealed())

@@ -76,6 +76,7 @@ package struct Command: Hashable, Sendable {
         case changeFactors(ChangeFactors)
         case lockAccount(LockAccount)
         case queueLock(QueueLock)
+        case queueLogout(QueueLogout)
         case setRole(SetRole)
         case advanceApproval(AdvanceApproval)
         case changeGroups(ChangeGroups)
@@ -239,6 +240,7 @@ extension Command.Action {
         case .changeFactors(let command): command
         case .lockAccount(let command): command
         case .queueLock(let command): command
+        case .queueLogout(let command): command
         case .setRole(let command): command
         case .advanceApproval(let command): command
         case .changeGroups(let command): command
@@ -393,6 +395,7 @@ extension Command.Action {
         case DecideProposal.kind: self = .decideProposal(try .read(version, from: &reader))
         case SpendCode.kind: self = .spendCode(try .read(version, from: &reader))
         case ChangeFactors.kind: self = .changeFactors(try .read(version, from: &reader))
+        case QueueLogout.kind: self = .queueLogout(try .read(version, from: &reader))
         case QueueLock.kind: self = .queueLock(try .read(version, from: &reader))
         case LockAccount.kind: self = .lockAccount(try .read(version, from: &reader))
         case SetRole.kind: self = .setRole(try .read(version, from: &reader))

@@ -48,6 +48,7 @@ package enum Fact: Sendable, Hashable {
     case factorsSet(FactorsSet)
     case accountLocked(AccountLocked)
     case lockRequested(LockRequested)
+    case logoutRequested(LogoutRequested)
     case accountKindSet(AccountKindSet)
     case roleSet(RoleSet)
     case approvalSet(ApprovalSet)
@@ -197,6 +198,7 @@ package enum Fact: Sendable, Hashable {
         case .factorsSet(let fact): fact
         case .accountLocked(let fact): fact
         case .lockRequested(let fact): fact
+        case .logoutRequested(let fact): fact
         case .accountKindSet(let fact): fact
         case .roleSet(let fact): fact
         case .approvalSet(let fact): fact
@@ -358,6 +360,7 @@ package enum Fact: Sendable, Hashable {
         case CodesSpent.kind: self = .codesSpent(try read(version, &reader))
         case FactorsSet.kind: self = .factorsSet(try read(version, &reader))
         case AccountKindSet.kind: self = .accountKindSet(try read(version, &reader))
+        case LogoutRequested.kind: self = .logoutRequested(try read(version, &reader))
         case LockRequested.kind: self = .lockRequested(try read(version, &reader))
         case AccountLocked.kind: self = .accountLocked(try read(version, &reader))
         case RoleSet.kind: self = .roleSet(try read(version, &reader))

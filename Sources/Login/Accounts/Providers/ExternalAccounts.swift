@@ -24,9 +24,12 @@ package enum ExternalIdentityError: String, Error, Sendable {
 /// never by name or email address.
 extension AccountService {
     /// Returns the active account that is linked to `identity`, or nil if there is none.
-    package func account(of identity: ExternalIdentity) async throws -> AccountView? {
+    package func account(
+        of identity: ExternalIdentity,
+        _ consistency: ReadConsistency = .linearizable
+    ) async throws -> AccountView? {
         func linked(_ user: UserID?) async throws -> AccountView? {
-            guard let user, let account = try await gateway.account(user),
+            guard let user, let account = try await gateway.account(user, consistency),
                 !account.isDeactivated, try account.factors().identities.contains(identity)
             else { return nil }
             return account
@@ -37,7 +40,7 @@ extension AccountService {
         {
             return account
         }
-        return try await linked(owner(of: identity))
+        return try await linked(owner(of: identity, consistency))
     }
 
     /// Returns the account that is linked to `identity`, or creates one with the name that the

@@ -56,6 +56,7 @@ extension Command.Action {
             return AuditEvent("logout", actor: command.userID, details: [which])
         case .deactivateAccount(let command):
             return AuditEvent("account.deactivate", actor: command.userID)
+        case .queueLogout(let command): return command.logout.action.defaultAuditEvent
         case .queueLock(let command): return Self.lockAccount(command.lock).defaultAuditEvent
         case .lockAccount(let command) where command.reason == .byOIDC:
             return AuditEvent(

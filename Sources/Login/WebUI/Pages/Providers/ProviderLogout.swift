@@ -51,19 +51,31 @@ extension Endpoint {
 }
 
 extension AccountService {
-    /// Applies a logout once, regardless of how often and on which node it is received.
+    /// Applies a logout once, regardless of how often and on which node it is received. A logout
+    /// for an unreachable region is queued, because providers do not repeat it.
     fileprivate func end(_ logout: OpenIDLogout, at provider: OpenIDProvider) async throws {
         let identity = ExternalIdentity(provider: provider.id, subject: logout.subject)
-        guard let account = try await account(of: identity) else { return }
-        let user = account.userID
-        let command = Command(
-            id: CommandID(of: Array("logout \(provider.id) \(logout.id)".utf8)),
-            // This is longer than the lifetime of a logout token.
-            resultLifetime: 2 * Command.generatedIDLifetime,
-            action: provider.logoutEndsSessions
-                ? .removeDevices(RemoveDevices(userID: user, deviceIDs: []))
-                : .endBrowserSessions(EndBrowserSessions(of: user))
+        guard let account = try await account(of: identity, .confirmedIfReachable) else { return }
+        let request = LogoutRequested(
+            userID: account.userID,
+            keyID: account.keyID,
+            removesDevices: provider.logoutEndsSessions
         )
-        _ = try await gateway.perform(command, in: gateway.node.partition(of: user))
+        let home = gateway.node.partition(of: account.userID)
+        func command(_ action: Command.Action) -> Command {
+            Command(
+                id: CommandID(of: Array("logout \(provider.id) \(logout.id)".utf8)),
+                // This is longer than the lifetime of a logout token.
+                resultLifetime: 2 * Command.generatedIDLifetime,
+                action: action
+            )
+        }
+        do { _ = try await gateway.perform(command(request.action), in: home) } catch {
+            guard gateway.reading.isUnreachable(home), let queue = gateway.node.lockQueue() else {
+                throw error
+            }
+            let queued = QueueLogout(request, home: home)
+            _ = try await gateway.perform(command(.queueLogout(queued)), in: queue)
+        }
     }
 }
