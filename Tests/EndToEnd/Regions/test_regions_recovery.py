@@ -10,21 +10,24 @@ import pytest
 
 from harness.alerts import firing
 from harness.backups import backup_status, control_leader, restore, wait_for_backup
+from harness.browser import Browser
 from harness.cluster import Cluster
-from harness.defaults import FEW
+from harness.defaults import FEW, PASSWORD
 from harness.eventually import eventually
 from harness.how_to import HowTo
 from harness.matrix import Client
 from harness.messages import read_messages
 from harness.network import Network
+from harness.refusals import refusal
 from harness.regions import RegionalCluster
+from harness.sessions import ACCOUNT, BASE, create_app_password
 
 
 class TwoRegions:
     """Three nodes in each of the regions `eu` (home) and `us`, with a backup, a shared room and a room per region."""
 
     def __init__(self, context):
-        self.cluster = RegionalCluster(context, {"eu": 3, "us": 3}, 40)
+        self.cluster = RegionalCluster(context, {"eu": 3, "us": 3}, 40, {"server": {"public_base_url": BASE}})
         self.key, self.target = context.scratch / "recovery", context.scratch / "target"
         home = self.cluster.nodes["eu1"]
         self.anna = Client.register(home.port, "anna")
@@ -61,6 +64,14 @@ class TwoRegions:
                 client.send(room, f"t{next(self.numbers)}", "the room accepts writes")
 
 
+def _account_page(node, name):
+    browser = Browser([node.port])
+    browser.open(ACCOUNT)
+    browser.fill(user=name, password=PASSWORD)
+    browser.open(ACCOUNT)
+    return browser
+
+
 def _restorable_until(node):
     return (backup_status(node)["targets"][0]["restorable_until"] or 0) / 1000
 
@@ -79,6 +90,8 @@ def _dry_run(node):
 def test_backup_continues_without_a_region_and_catches_up_afterwards(context):
     server = TwoRegions(context)
     cluster, home = server.cluster, server.cluster.nodes["eu1"]
+    Client.register(cluster.nodes["us1"].port, "mei", PASSWORD)
+    app_password = create_app_password(_account_page(home, "mei"))
     server.send(*server.rooms)
     before = len(server.sent)
     eventually(lambda: _restorable_until(home) > server.sent[-1][2], "the backup has the first messages")
@@ -107,6 +120,7 @@ def test_backup_continues_without_a_region_and_catches_up_afterwards(context):
     assert result.returncode == 0 and "all later changes are lost" in result.stderr, result
     assert [room for room, _, _ in server.missing(latest.start())] == ["us"]
     server.check_writable(latest)
+    assert refusal(Client.login, latest.port, "mei", app_password).status == 403
     latest.stop()
 
     exact = context.node("exact", settings=FEW)
@@ -129,6 +143,7 @@ def test_backup_continues_without_a_region_and_catches_up_afterwards(context):
     assert result.returncode == 0 and "Warning" not in result.stderr, result
     assert server.missing(healed.start()) == []
     server.check_writable(healed)
+    Client.login(healed.port, "mei", app_password)
 
 
 @pytest.mark.timeout(600)
@@ -138,7 +153,9 @@ def test_lost_region_is_recovered_offline_by_following_the_how_to_page(context, 
     cluster = server.cluster
     chosen, *others = cluster.in_region(surviving)
     page = HowTo("RecoverRegionOffline", {"TARGET": server.target, "warbler-recovery.txt": server.key, "REGION": surviving})
-    mei = Client.register(cluster.nodes["us1"].port, "mei")
+    mei = Client.register(cluster.nodes["us1"].port, "mei", PASSWORD)
+    browser = _account_page(chosen, "mei")
+    app_password = create_app_password(browser)
     server.send(*server.rooms)
     first_sent = server.sent[-1][2]
     server.send_until(server.rooms, lambda: _restorable_until(chosen) > first_sent + 2, "the backup is current")
@@ -171,6 +188,13 @@ def test_lost_region_is_recovered_offline_by_following_the_how_to_page(context, 
     server.check_writable(chosen)
     whoami = mei.clone(chosen.port).connection.request("GET", "/_matrix/client/v3/account/whoami")
     assert whoami.status == (401 if lost == "us" else 200), "only a lost region's accounts are signed out"
+    assert (b"addAppPassword" in browser.open(ACCOUNT).body) == (lost != "us")
+    # A change of the account's factors must not bring the revoked password back.
+    Client.login(chosen.port, "mei", create_app_password(_account_page(chosen, "mei")))
+    if lost == "us":
+        assert refusal(Client.login, chosen.port, "mei", app_password).status == 403
+    else:
+        Client.login(chosen.port, "mei", app_password)
 
     page.run(chosen, "backup start")
     page.run(chosen, "cluster placement --clear")

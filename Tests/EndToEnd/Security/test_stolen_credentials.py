@@ -16,6 +16,7 @@ from harness.sessions import (
     BASE,
     browser_after_password,
     client_request,
+    create_app_password,
     log_in_device,
     refresh_tokens,
     restart_later,
@@ -39,11 +40,6 @@ def _set_up_totp(browser):
     return re.findall(r"<li><code>([^<]+)</code>", page.body.decode())
 
 
-def _app_password(browser):
-    page = browser.post("account", do="addAppPassword", name="bot")
-    return re.findall(r"<code>(wap-[a-z2-7-]+)</code>", page.body.decode())[0]
-
-
 def _remove_app_password(browser):
     (name,) = re.findall(r'name="password" value="([^"]+)"', browser.open(ACCOUNT).body.decode())
     status = browser.post("account", do="removeAppPassword", password=name).status
@@ -60,7 +56,7 @@ def test_stolen_device_cannot_survive_logout_through_a_unicode_equivalent_id(con
         survived.extend(what for tokens in logins if tokens.status == 200 and refresh_tokens(c, tokens).status != 401)
 
     browser = browser_after_password(ports)
-    password = _app_password(browser)
+    password = create_app_password(browser)
     bots = [log_in_device(a, f"BOT{letter}", password) for letter in ("K", kelvin)]
     assert bots[0].status == 200, bots[0].body
     _remove_app_password(browser)
@@ -99,7 +95,7 @@ def test_totp_guesses_are_limited_across_addresses_without_blocking_recovery(con
     allowed = 3
     ports = _start_cluster(context, limits={"unknown_network_logins_per_user_per_day": allowed})
     owner = browser_after_password(ports)
-    password = _app_password(owner)
+    password = create_app_password(owner)
     owner.post("account", do="beginAuthenticator")
     recovery_codes = _set_up_totp(owner)
 
@@ -126,7 +122,7 @@ def test_totp_guesses_are_limited_across_addresses_without_blocking_recovery(con
 def test_stolen_app_password_is_bound_by_the_write_quota_and_can_be_revoked(context):
     ports = _start_cluster(context, limits={"written_mebibytes_per_user_per_day": 1})
     owner = browser_after_password(ports[:1])
-    password = _app_password(owner)
+    password = create_app_password(owner)
     logins = 0
     while (response := log_in_device(ports[0], f"{logins:0255}", password)).status == 200:
         logins += 1

@@ -1,5 +1,7 @@
 """Logins and token refreshes of the user `anna`, for tests of session lifetimes."""
 
+import re
+
 from . import clock
 from .browser import Browser
 from .defaults import PASSWORD
@@ -39,3 +41,8 @@ def restart_later(context, node, minutes):
     node.stop()
     node.wrapper = clock.ahead(context, minutes * 60)
     node.start()
+
+
+def create_app_password(browser):
+    page = browser.post("account", do="addAppPassword", name="bot")
+    return re.findall(r"<code>(wap-[a-z2-7-]+)</code>", page.body.decode())[0]

@@ -12,8 +12,10 @@ enum GoldenReconciliation {
     static let facts = [
         GoldenFact(fact: .partitionReconciled(.init(recovery: 300)), hex: "db01ac02"),
         GoldenFact(
-            fact: .sessionsEnded(.init(userID: "@a:t", deviceIDs: ["D"], passwordVersion: 5)),
-            hex: "e201\(user)01014405"
+            fact: .sessionsEnded(
+                .init(userID: "@a:t", deviceIDs: ["D"], passwordVersion: 5, at: 7)
+            ),
+            hex: "e201\(user)0101440507"
         ),
     ]
 

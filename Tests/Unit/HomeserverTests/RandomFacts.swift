@@ -389,7 +389,9 @@ struct RandomFacts {
             )
         case 12 where below(5) == 0: return .partitionReconciled(.init(recovery: latest.raw))
         case 12 where below(4) == 0:
-            return .sessionsEnded(.init(userID: user, deviceIDs: [device()], passwordVersion: 9))
+            return .sessionsEnded(
+                .init(userID: user, deviceIDs: [device()], passwordVersion: 9, at: 7)
+            )
         case 12 where below(4) == 0:
             return .logoutRequested(.init(userID: user, keyID: 9, removesDevices: true))
         case 12: return pusherFact(of: user)

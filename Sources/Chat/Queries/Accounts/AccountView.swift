@@ -75,7 +75,7 @@ package struct AccountView: Sendable {
     package func factors() throws(MatrixError) -> Factors {
         let bytes = try item({ $0.factors(userID) }, boundTo: .factors(userID))
         return try view.mappingErrors {
-            try bytes.map { try Factors(versioned: $0[...]) } ?? Factors()
+            try bytes.map { try Factors(decoding: $0, of: row) } ?? Factors()
         }
     }
 

@@ -21,6 +21,9 @@ package struct AccountRow: Row {
     package static let networksMax = 16
     /// The lock reasons and the suspension.
     package var restrictions: AccountLocks = []
+    /// The time of the latest `SessionsEnded`. Older app passwords are invalid, although the
+    /// encrypted factors can still contain them.
+    package var sessionsEndedAt = WallTime.zero
 
     /// The stored reasons for which the account is locked. See also `locks(at:)`.
     package var locks: AccountLocks { restrictions.subtracting([.suspension, .bridged]) }
@@ -61,6 +64,9 @@ package struct AccountRow: Row {
         writer.varint(passwordVersion)
         writer.networks(networks)
         writer.u8(restrictions.rawValue)
+        guard sessionsEndedAt > .zero else { return }
+        writer.bool(true)
+        writer.varint(sessionsEndedAt)
     }
     package init(from reader: inout ByteReader) throws(DecodeError) {
         keyID = try reader.varint()
@@ -71,6 +77,10 @@ package struct AccountRow: Row {
         passwordVersion = try reader.varint()
         networks = try reader.networks()
         restrictions = AccountLocks(rawValue: try reader.u8())
+        if reader.isAtEnd { return }
+        // False is never written, so such a byte is not part of the row.
+        guard try reader.u8() == 1 else { throw .trailingBytes(1) }
+        sessionsEndedAt = try reader.wallTime()
     }
 }
 

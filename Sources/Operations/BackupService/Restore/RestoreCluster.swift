@@ -289,8 +289,8 @@ package struct RestoreCluster {
             writeError(
                 """
                 Warning: \(stall.describe(since: manifest.clock)). In the rooms and accounts of \
-                the unavailable partitions, all later changes are lost, including changes of passwords \
-                and app passwords. Their devices are signed out. To restore everything to \
+                the unavailable partitions, all later changes are lost, including changes of passwords. \
+                Their devices are signed out, and their app passwords are revoked. To restore everything to \
                 the same time instead, repeat the restore with --to "\(utc(manifest.clock))".
                 """
             )

@@ -328,11 +328,14 @@ struct RestoredLogs {
         let floors = logs.filter { $0.key != .control && $0.key != .audit }
             .mapValues { numbersFloor(at: $0.lastIndex.next) }
         for partition in logs.keys.sorted() {
-            var facts = changes.facts(
-                of: partition,
-                hasGaps: partitionsWithGaps.contains(partition)
-                    || stalledPartitions.contains(partition)
-            )
+            let hasGaps = partitionsWithGaps.contains(partition)
+            // A recovery from quorum loss has gaps only in the partitions of lost regions.
+            let isLost = stalledPartitions.contains(partition) || (hasGaps && agreed != nil)
+            var facts = changes.facts(of: partition, hasGaps: hasGaps || isLost)
+            if isLost {
+                let time = max(restored.at, manifest.clock.wallTime)
+                facts += changes.factsAfterRegionLoss(of: partition, at: time)
+            }
             if partition == .control {
                 // The old nodes belong to the previous cluster. Their IDs are not reused.
                 facts = (1...manifest.lastNode.raw).map {

@@ -103,7 +103,8 @@ extension Decider {
             default: break
             }
             guard let bytes = decider.decrypt(sealed, .factors(userID), key),
-                let factors = try? Factors(versioned: bytes[...])
+                let account = try decider.rows.account(userID),
+                let factors = try? Factors(decoding: bytes, of: account)
             else { return .rejected(.unreadableFactors) }
             return try body(&decider, key, factors)
         }
@@ -113,6 +114,14 @@ extension Decider {
     mutating func store(_ factors: Factors, of userID: UserID, _ key: UserKey) -> Fact {
         let sealed = encrypt(factors.withVersion(), .factors(userID), key)
         return .factorsSet(FactorsSet(userID: userID, ciphertext: sealed))
+    }
+}
+
+extension Factors {
+    /// Decodes an account's decrypted factors, without the app passwords that a recovery revoked.
+    package init(decoding bytes: [UInt8], of account: AccountRow) throws {
+        self = try Factors(versioned: bytes[...])
+        appPasswords.removeAll { $0.createdAt < account.sessionsEndedAt }
     }
 }
 

@@ -128,7 +128,8 @@ extension Decider {
         let signedOut = SessionsEnded(
             userID: user,
             deviceIDs: devices,
-            passwordVersion: account.passwordVersion + Self.counterGap
+            passwordVersion: account.passwordVersion + Self.counterGap,
+            at: context.now
         )
         var facts: [Fact] = [.sessionsEnded(signedOut)]
         guard !account.isDeactivated else { return .append(facts, .done) }
@@ -162,7 +163,12 @@ extension Decider {
             isAdministrator: false,
             encryptedCredentials: []
         )
-        let ended = SessionsEnded(userID: user, deviceIDs: [], passwordVersion: Self.counterGap)
+        let ended = SessionsEnded(
+            userID: user,
+            deviceIDs: [],
+            passwordVersion: Self.counterGap,
+            at: context.now
+        )
         let facts: [Fact] = [
             .accountHome(AccountHome(of: user, in: partition)), .accountCreated(created),
             .sessionsEnded(ended),

@@ -434,6 +434,24 @@ package struct RestoredChanges {
         return facts + pendingLockFacts(of: partition)
     }
 
+    /// Returns the facts that end the browser sessions and app passwords in a partition of a lost
+    /// region, which may have revoked them. They must follow `facts(of:hasGaps:)`.
+    package func factsAfterRegionLoss(of partition: PartitionID, at time: WallTime) -> [Fact] {
+        guard level >= SessionsEnded.introduced else { return [] }
+        let users = sessions[partition]?.accounts.keys.sorted() ?? []
+        // The time is larger than any password version that the lost entries have counted up to.
+        return users.map {
+            .sessionsEnded(
+                SessionsEnded(
+                    userID: $0,
+                    deviceIDs: [],
+                    passwordVersion: time.milliseconds,
+                    at: time
+                )
+            )
+        }
+    }
+
     private func pendingLockFacts(of queue: PartitionID) -> [Fact] {
         queuedLocks[queue, default: []].subtracting(receivedLocks).sorted { $0.time < $1.time }
             .flatMap(\.queueingFacts)

@@ -237,6 +237,14 @@ struct RestoredSessions {
                 return discard(fact, of: user)
             }
         }
+        var fact = fact
+        if case .sessionsEnded(var ended) = fact,
+            case .sessionsEnded(let earlier)? = revocations[subject]
+        {
+            ended.deviceIDs = Set(ended.deviceIDs + earlier.deviceIDs).sorted()
+            ended.passwordVersion = max(ended.passwordVersion, earlier.passwordVersion)
+            fact = .sessionsEnded(ended)
+        }
         revocations[subject] = fact
         requiredLevel = max(requiredLevel, fact.requiredLevel)
     }
@@ -310,6 +318,15 @@ struct RestoredSessions {
             passwordVersion: account.passwordVersion
         )
         keepLatest(.credentialsChanged(credentials), for: .password(user))
+        if account.sessionsEndedAt > restored.sessionsEndedAt {
+            let ended = SessionsEnded(
+                userID: user,
+                deviceIDs: [],
+                passwordVersion: 0,
+                at: account.sessionsEndedAt
+            )
+            keepLatest(.sessionsEnded(ended), for: .sessions(user))
+        }
         let locks = AccountLocked(userID: user, locks: account.restrictions)
         keepLatest(.accountLocked(locks), for: .locks(user))
     }

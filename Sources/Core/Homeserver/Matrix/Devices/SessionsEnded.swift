@@ -11,10 +11,14 @@ package struct SessionsEnded: FactPayload {
     package var restoreRule: RestoreRule { .keepLatest(.sessions(userID)) }
     package var userID: UserID
     package var deviceIDs: [DeviceID]
-    /// The new `AccountRow.passwordVersion`, which ends the credentials that are bound to it.
+    /// The least new `AccountRow.passwordVersion`, which ends the credentials that are bound to it.
     package var passwordVersion: UInt64
+    /// The app passwords that were created before this time are revoked.
+    package var time: WallTime
 
-    package init(userID: UserID, deviceIDs: [DeviceID], passwordVersion: UInt64) {
+    package init(userID: UserID, deviceIDs: [DeviceID], passwordVersion: UInt64, at time: WallTime)
+    {
+        self.time = time
         (self.userID, self.deviceIDs, self.passwordVersion) = (userID, deviceIDs, passwordVersion)
     }
 
@@ -22,17 +26,20 @@ package struct SessionsEnded: FactPayload {
         writer.string(userID)
         writer.strings(deviceIDs)
         writer.varint(passwordVersion)
+        writer.varint(time)
     }
 
     package init(from reader: inout ByteReader) throws(DecodeError) {
         userID = try reader.string()
         deviceIDs = try reader.strings(limit: EntryBody.factsMax)
         passwordVersion = try reader.varint()
+        time = try reader.wallTime()
     }
 
     package func apply(into rows: inout Projector, at position: FactPosition) throws {
         try rows.change(rows.keys.account(userID)) {
-            $0.passwordVersion = max($0.passwordVersion, passwordVersion)
+            $0.passwordVersion = max($0.passwordVersion &+ 1, passwordVersion)
+            $0.sessionsEndedAt = max($0.sessionsEndedAt, time)
         }
         // Unlike `tokensRevoked`, this change does not answer a waiting sync with a hard logout.
         rows.notify(.locked(userID: userID))
