@@ -375,7 +375,7 @@ let package = Package(
         tests(
             "ClusterServiceTests",
             [
-                "AuditService", "BackupService", "GatewayTestSupport", "Monitoring",
+                "AdminAPI", "AuditService", "BackupService", "GatewayTestSupport", "Monitoring",
                 "PeerCatalogue", "Programs",
             ]
         ),

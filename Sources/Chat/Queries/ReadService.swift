@@ -52,6 +52,8 @@ package final class ReadService: Sendable {
     let freshness: ReplicaFreshness
     /// The search index, or nil while the node has none.
     let searchIndex = Mutex<SearchIndex?>(nil)
+    /// The key IDs of the accounts that are locked on this node alone.
+    let localLocks = Mutex<Set<UInt64>>([])
     let restartHistory = Mutex(RestartHistory())
     let localReads = Mutex(LocalReadPolicy())
     private let isAlwaysCurrent: @Sendable () -> Bool
@@ -355,6 +357,14 @@ package final class ReadService: Sendable {
             default: break
             }
         }
+    }
+
+    /// Replaces the accounts that are locked on this node alone, which are named by their key IDs.
+    ///
+    /// - Parameter user: The user whose state changes, or nil before the node serves requests.
+    package func setLocalLocks(_ keyIDs: Set<UInt64>, changing user: UserID?) {
+        localLocks.withLock { $0 = keyIDs }
+        if let user { feed.publishLocalLock(of: user) }
     }
 
     /// Calls `body` as soon as a user is locked or unlocked.

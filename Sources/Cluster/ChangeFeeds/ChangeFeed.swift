@@ -70,6 +70,20 @@ package final class ChangeFeed: Sendable {
             state.evictRooms(above: Self.roomsMax)
             return state.effects(waking: woken)
         }
+        announce(changes, effects)
+    }
+
+    /// Publishes that a user was locked or unlocked on this node alone, without a log entry.
+    package func publishLocalLock(of user: UserID) {
+        let effects = state.withLock { state -> Effects in
+            var woken: [Wake] = []
+            state.apply(.locked(userID: user), .control, .zero, &woken)
+            return state.effects(waking: woken)
+        }
+        announce([.locked(userID: user)], effects)
+    }
+
+    private func announce(_ changes: [Change], _ effects: Effects) {
         let observers = observers.withLock { $0 }
         if !observers.isEmpty {
             for change in changes where change.concernsCaches {

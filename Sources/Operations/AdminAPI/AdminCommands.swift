@@ -32,6 +32,7 @@ package struct AdminCommands: Sendable {
     let drills: BackupDrills
     /// The LDAP sync, or nil if LDAP is not configured.
     let providerSync: ProviderSync?
+    package let localLocks: LocalLocks
 
     package init(
         node: RocksNode,
@@ -63,6 +64,7 @@ package struct AdminCommands: Sendable {
         self.shipper = shipper
         self.drills = drills
         self.providerSync = providerSync
+        localLocks = LocalLocks(accountService.gateway, files.keyRings.seal)
     }
 
     var gateway: Gateway { accountService.gateway }

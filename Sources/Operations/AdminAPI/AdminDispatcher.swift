@@ -1,5 +1,6 @@
 import Accounts
 package import AdminProtocol
+import AuditLog
 package import BackupService
 package import ClusterService
 package import Configuration
@@ -88,9 +89,17 @@ package struct AdminDispatcher: Sendable {
         // notified.
         let owners = ready?.gateway.owners ?? []
         let value: JSONValue
+        let isLocalLock =
+            ["user.lock", "user.unlock"].contains(rule.name) && ready?.localLocks.isIsolated == true
         // A remote command cannot get this far without a quorum.
-        if rule.audit == .repair, request.remoteUser == nil {
+        if rule.audit == .repair || isLocalLock, request.remoteUser == nil {
             guard let links = view.withLock({ $0 })?.links else { throw notReady }
+            // The spool stores no names.
+            if isLocalLock, let user = auditEvent.subject.flatMap({ UserID($0.raw) }),
+                let keyID = try? ready?.gateway.reading.keyID(of: user)
+            {
+                auditEvent.details.append(AuditDetail("subject_key_id", String(keyID)))
+            }
             value = try links.auditSpool.recording(auditEvent, work)
         } else {
             guard let ready else { throw notReady }

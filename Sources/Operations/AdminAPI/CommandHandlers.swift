@@ -58,8 +58,8 @@ package struct CommandHandlers: Sendable {
         add(\.userRecoverMFA) {
             .completed(try $0.server.resetLink(.secondFactor, $1, by: $0.caller))
         }
-        add(\.userLock) { try $0.server.lock($1, true) }
-        add(\.userUnlock) { try $0.server.lock($1, false) }
+        add(\.userLock) { try $0.server.lock($1, true, by: $0.caller) }
+        add(\.userUnlock) { try $0.server.lock($1, false, by: $0.caller) }
         add(\.userLink) { .completed(try $0.server.link($1, true, by: $0.caller)) }
         add(\.userUnlink) { try $0.server.link($1, false, by: $0.caller) }
         add(\.userSuspend) { try $0.server.suspend($1, true) }

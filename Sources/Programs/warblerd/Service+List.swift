@@ -94,6 +94,7 @@ extension Service {
         addFilesAndBackups(core, backups, to: &services)
         services.add(start: audit.start)
         services.add(jobs: [core.view.auditMonitor.job(node, cluster, logger)])
+        services.add(jobs: [commands.localLocks.job])
         services.add(jobs: [Reconciler(gateway.commands, leadership).job])
         services.add(jobs: [GroupSync(core.accounts, leadership, logger).job])
         services.add(jobs: [ApprovalMonitor(core.accounts, leadership, logger).job])
@@ -310,6 +311,7 @@ extension Service {
             drills: backups.drills,
             providerSync: directory
         )
+        try made.localLocks.load()
         commands.withLock { $0 = made }
         try made.replaceLostServerKeys(logger)
         watchLocalConditions(core, frontend, directory)

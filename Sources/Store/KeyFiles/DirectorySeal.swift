@@ -20,10 +20,11 @@ package final class DirectorySeal: Sendable {
     }
 
     /// A file that the node can do without. It has a MAC, but the seal does not store its version.
-    package enum Cache: String, Sendable {
+    package enum Cache: String, CaseIterable, Sendable {
         case closedTimestamp = "closed"
         case alerts
         case contact
+        case localLocks = "locks"
     }
 
     private struct State {
@@ -151,7 +152,7 @@ package final class DirectorySeal: Sendable {
     /// Stores the seal and keeps it up to date from now on. Call this before `ring`, which requires
     /// the seal, is written.
     func activate(for ring: KeyRing) throws {
-        let caches = [Cache.closedTimestamp, .alerts, .contact].map { ($0, read(cache: $0)) }
+        let caches = Cache.allCases.map { ($0, read(cache: $0)) }
         try state.withLock { state in
             state.authenticator = FileAuthenticator(ring)
             try Self.store(state.record, in: directory, state.authenticator)

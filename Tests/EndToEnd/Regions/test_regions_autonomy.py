@@ -196,6 +196,39 @@ def test_console_and_scim_queue_locks_and_a_withdrawal_keeps_the_other_sides_loc
     wait_locked(mei, europe + asia, False)
 
 
+@pytest.mark.parametrize("ending", ["heal", "restart", "recover"])
+def test_root_locks_a_user_on_a_node_without_a_quorum(context, ending):
+    cluster = RegionalCluster(context, {"eu": 1, "us": 1, "asia": 1}, 10)
+    cluster.set_policy("eu", "region")
+    home, node = cluster.nodes["eu1"], cluster.nodes["asia1"]
+    anna, ben = (Client.register(home.port, name) for name in ("anna", "ben"))
+    cut(cluster)
+    wait_locked(anna, [node], False)
+    assert "does not exist" in node.cli("user", "lock", "nobody", check=False).stderr
+    for name in "anna", "ben":
+        assert cli_json(node, "user", "lock", name)["this_node_only"]
+    assert is_locked(anna.clone(node.port)) and is_locked(ben.clone(node.port))
+    assert not cli_json(node, "user", "unlock", "ben")["locked"]
+    assert not is_locked(ben.clone(node.port))
+
+    if ending == "recover":
+        for region in "eu", "us":
+            cluster.destroy(region)
+        node.cli("cluster", "recover", "--yes", "--force", timeout=120)
+    elif ending == "restart":
+        node.kill()
+        cluster.heal()
+        node.start()
+    else:
+        cluster.heal()
+    wait_locked(anna, cluster.running())
+    eventually(lambda: "lock_pending" not in cli_json(node, "user", "show", "anna"), "the lock is stored")
+    line(node, "user.lock", subject=anna.user)
+    cluster.running()[0].cli("user", "unlock", "anna")
+    for client in anna, ben:
+        wait_locked(client, cluster.running(), False)
+
+
 def test_ldap_and_oidc_users_log_in_during_a_cut_and_providers_queue_revocations(context):
     directory = context.cleanup.enter_context(LDAPServer(context.scratch / "directory", [ADA, BOB]))
     base, port = f"http://127.0.0.1:{free_port()}", free_port()

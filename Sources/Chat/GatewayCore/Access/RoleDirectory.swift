@@ -138,7 +138,8 @@ package struct RoleDirectory: Sendable {
         try await keepingAnOwner(without: user) { try await apply(lock) }
     }
 
-    private func apply(_ lock: LockAccount) async throws {
+    /// Like `lock`, but also locks the last owner.
+    package func apply(_ lock: LockAccount) async throws {
         if lock.reason != .suspension, try await queue(lock) { return }
         try await commands.perform(.lockAccount(lock), in: commands.node.partition(of: lock.userID))
     }

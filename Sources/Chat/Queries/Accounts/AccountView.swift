@@ -3,6 +3,7 @@ package import Homeserver
 package import MatrixModel
 package import Primitives
 package import Projections
+import Synchronization
 
 /// A stored value with the log index of its row, for optimistic concurrency control. An update
 /// passes the index and is rejected if the row has been replaced since.
@@ -46,11 +47,14 @@ package struct AccountView: Sendable {
 
     package var kind: AccountKind { row.kind }
     /// The reasons for which the account is locked, including pending locks.
-    package var locks: AccountLocks {
-        view.pendingLocks(of: userID).values.reduce(row.locks(at: view.now())) { $0.union($1) }
-    }
+    package var locks: AccountLocks { row.locks(at: view.now()).union(pendingLocks) }
     /// Whether a lock has yet to reach the account's region.
-    package var hasPendingLock: Bool { !view.pendingLocks(of: userID).isEmpty }
+    package var hasPendingLock: Bool { !pendingLocks.isEmpty }
+    private var pendingLocks: AccountLocks {
+        let isLocal = view.service.localLocks.withLock { $0.contains(row.keyID) }
+        let local: AccountLocks = isLocal ? .byAdministrator : []
+        return view.pendingLocks(of: userID).values.reduce(local) { $0.union($1) }
+    }
     package var isSuspended: Bool { row.isSuspended }
 
     /// Returns the plaintext of an encrypted row in the account's partition, or nil if the row does

@@ -110,7 +110,7 @@ extension ReadView {
             userID: token.userID,
             deviceID: token.deviceID,
             keyID: account.keyID,
-            isLocked: !account.locks(at: now()).isEmpty || !pendingLocks(of: token.userID).isEmpty,
+            isLocked: !AccountView(token.userID, account, self).locks.isEmpty,
             isSuspended: account.isSuspended,
             kind: account.kind,
             refreshGeneration: token.refreshGeneration,

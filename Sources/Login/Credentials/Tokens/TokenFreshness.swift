@@ -9,7 +9,7 @@ package struct TokenFreshnessLimits: Sendable, Equatable {
     package var lostMilliseconds: UInt64 = 10_000
     /// The value that replaces `lostMilliseconds` in a multi-region cluster.
     package var multiRegionLostMilliseconds = millisecondsPerDay
-    /// The highest limit for a node on which no administrator can lock a user.
+    /// The highest limit for a node without any quorum, which learns of no lock.
     package static let unsupervisedMillisecondsMax: UInt64 = 3_600_000
 
     /// Returns the limit for a node of a multi-region cluster.

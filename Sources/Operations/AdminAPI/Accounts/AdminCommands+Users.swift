@@ -291,15 +291,29 @@ extension AdminCommands {
         return AccountRecoveryResponse(userID: user, password: password)
     }
 
-    func lock(_ request: NameRequest, _ isLocked: Bool) throws(AdminFailure) -> UserLockResponse {
+    func lock(
+        _ request: NameRequest,
+        _ isLocked: Bool,
+        by caller: AdminCaller
+    ) throws(AdminFailure) -> UserLockResponse {
         let name = request.name
-        let account = try waiting { [accounts] in try await accounts.lock(name, isLocked) }
+        let isLocal = caller.remoteUser == nil && localLocks.isIsolated
+        if isLocal || !isLocked {
+            do { try localLocks.setLocked(isLocked, for: accounts.userID(name)) } catch {
+                throw failure(for: error)
+            }
+        }
+        let account = try waiting { [accounts] in
+            try await isLocal
+                ? accounts.find(name, .confirmedIfReachable) : accounts.lock(name, isLocked)
+        }
         var response = UserLockResponse(
             userID: account.userID,
             locked: !account.locks.subtracting(.integration).isEmpty,
             lockedByProvider: !account.locks.isDisjoint(with: [.byLDAP, .byOIDC, .bySCIM])
         )
         if account.hasPendingLock { response.lockPending = true }
+        if isLocal { response.thisNodeOnly = true }
         return response
     }
 

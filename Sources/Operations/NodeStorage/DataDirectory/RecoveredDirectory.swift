@@ -20,7 +20,7 @@ package enum RecoveredDirectory {
         "log", "state", "keys", "mark", "identity", "peers", "closed", "joining",
     ]
     /// The files that belong to a node key ring, but are not data by themselves.
-    private static let sealedNames = ["seal", "unrecorded"]
+    private static let sealedNames = ["seal", "unrecorded", "locks", "contact"]
 
     /// Returns whether the directory contains any server data.
     package static func hasData(in directory: String) throws -> Bool {

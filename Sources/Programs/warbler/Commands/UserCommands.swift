@@ -371,9 +371,17 @@ struct UserLock: ParsableCommand {
     func run() throws {
         let response = try node.call(\.userLock, .init(name: name))
         let note =
-            "The lock is pending, because the account's region is unreachable. It applies on this "
-            + "side of the network cut now, and everywhere when the link returns. To block the "
-            + "user on the other side too, run this command as root on a node there."
+            response.thisNodeOnly == true
+            ? """
+            The lock is pending, because this node has no quorum. It applies on this node now, \
+            and everywhere when the link returns. Run this command as root on each other node \
+            that is cut off, and on one node of the remaining cluster.
+            """
+            : """
+            The lock is pending, because the account's region is unreachable. It applies on this \
+            side of the network cut now, and everywhere when the link returns. To block the \
+            user on the other side too, run this command as root on a node there.
+            """
         node.show(response, note: response.lockPending == true ? note : nil)
     }
 }
@@ -394,9 +402,11 @@ struct UserUnlock: ParsableCommand {
     func run() throws {
         let response = try node.call(\.userUnlock, .init(name: name))
         let remedy =
-            response.lockedByProvider
-            ? "Enable the user at the identity provider."
-            : "It has expired, so run `warbler user edit NAME --expires DATE`."
+            response.thisNodeOnly == true
+            ? "Repeat the command when this node has a quorum."
+            : response.lockedByProvider
+                ? "Enable the user at the identity provider."
+                : "It has expired, so run `warbler user edit NAME --expires DATE`."
         node.show(response, note: response.locked ? "The account remains locked. \(remedy)" : nil)
     }
 }

@@ -130,6 +130,8 @@ package struct UserLockResponse: Codable, Sendable {
     package let lockedByProvider: Bool
     /// True if a lock has yet to reach the account's region, and otherwise nil.
     package var lockPending: Bool?
+    /// True if the command has affected only one node, which has no quorum, and otherwise nil.
+    package var thisNodeOnly: Bool?
     package init(userID: UserID, locked: Bool, lockedByProvider: Bool) {
         (self.userID, self.locked, self.lockedByProvider) = (userID, locked, lockedByProvider)
     }
