@@ -90,7 +90,8 @@ struct ToDeviceQueueTests {
         link.cut()
         #expect(try link.send(1, 2, 1, 3) == [200, 200, 200, 200])
         let rows = link.host.reader(Link.source)
-        #expect(try rows.queuedToDeviceCount(for: link.target, after: 0, limit: 9) == 3)
+        let target = link.host.reader(link.target)
+        #expect(try rows.undeliveredCount(ofKind: ToDeviceForwarded.kind, to: target) == 3)
         try rows.outbox { _, _, message in
             #expect(message.count { $0 == 32 } < 1_000)
             return true

@@ -35,7 +35,7 @@ extension Endpoint {
             users.append((user, devices.map { DeviceID(trusted: $0) }))
         }
         let keys = try await call.keyView(of: users.map(\.id) + [call.user])
-        // On a node that is cut off, an empty result would make the client encrypt for nobody.
+        // On a node that is cut off, an empty result would make the client omit all recipients.
         guard !keys.unavailable.contains(call.user) else { throw MatrixError.keysUnavailable }
         let found = try users.filter { !keys.unavailable.contains($0.id) }
             .compactMap { try call.keys(of: $0, in: keys.view) }

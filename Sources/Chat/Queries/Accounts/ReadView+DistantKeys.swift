@@ -36,10 +36,9 @@ extension ReadView {
         for source in sources where !withheld.contains(source) {
             for target in targets
             where count < limit && map.areDistant(source, target) && !withheld.contains(target) {
-                let inbox = reader(target)
-                count += try reader(source).queuedToDeviceCount(
-                    for: target,
-                    after: inbox.counter(inbox.keys.inboxSequence(source)),
+                count += try reader(source).undeliveredCount(
+                    ofKind: ToDeviceForwarded.kind,
+                    to: reader(target),
                     limit: limit - count
                 )
             }

@@ -35,21 +35,4 @@ extension Node {
 
     /// A lag that exceeds every limit.
     private static var unknownLagMilliseconds: UInt64 { 365 * millisecondsPerDay }
-
-    /// Returns the number of a partition's audit entries that have not reached the audit log.
-    package func queuedAuditEntries(in partition: PartitionID) throws -> Int {
-        let view = view()
-        let (source, audit) = (view.reader(partition), view.reader(.audit))
-        let received = try audit.counter(audit.keys.inboxSequence(partition))
-        var count = 0
-        try source.scan(
-            source.keys.outbox,
-            from: source.keys.outboxRow(.audit, received + 1),
-            to: source.keys.outboxRow(.audit, .max)
-        ) { _, _ in
-            count += 1
-            return true
-        }
-        return count
-    }
 }

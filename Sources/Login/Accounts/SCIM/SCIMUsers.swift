@@ -62,7 +62,7 @@ struct SCIMUsers: SCIMWriter {
                 // A provider need not repeat a request whose only effect has been queued.
                 (current["active"], current["meta"]) = (wanted["active"], wanted["meta"])
                 if current == wanted,
-                    gateway.reading.isUnreachable(gateway.node.partition(of: record.userID))
+                    !gateway.reading.isReachable(record.userID)
                 {
                     if isActive, !wasActive { try await setActive(true, record.userID) }
                     return

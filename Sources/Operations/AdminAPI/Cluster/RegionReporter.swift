@@ -155,7 +155,13 @@ struct RegionReporter {
         region.localBlocks = .integer(
             Int64(try lockedUsers(in: queues.filter(inside.contains)).count)
         )
-        let entries = try own.reduce(0) { try $0 + node.queuedAuditEntries(in: $1) }
+        let entries = try own.reduce(0) {
+            try $0
+                + view.reader($1).undeliveredCount(
+                    ofKind: AuditEntryAdded.kind,
+                    to: view.reader(.audit)
+                )
+        }
         region.queuedAuditEntries = .integer(Int64(entries))
     }
 

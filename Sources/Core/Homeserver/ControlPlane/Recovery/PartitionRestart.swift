@@ -1,7 +1,7 @@
 package import Primitives
 package import Projections
 
-/// The record of one restart of a partition's Raft group after the loss of a region.
+/// A row that describes one restart of a partition's Raft group after the loss of a region.
 package struct PartitionRestart: Row {
     /// The number of the recovery.
     package var number: UInt64

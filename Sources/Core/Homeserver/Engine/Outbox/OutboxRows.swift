@@ -90,3 +90,24 @@ extension StateReader {
         return found
     }
 }
+
+extension StateReader {
+    /// Counts this partition's messages of one kind that `target` has not received, up to `limit`.
+    package func undeliveredCount(
+        ofKind kind: UInt8,
+        to target: StateReader,
+        limit: Int = .max
+    ) throws -> Int {
+        let received = try target.counter(target.keys.inboxSequence(partition))
+        var count = 0
+        try scan(
+            keys.outbox,
+            from: keys.outboxRow(target.partition, received + 1),
+            to: keys.outboxRow(target.partition, .max)
+        ) { _, message in
+            if message.first == kind { count += 1 }
+            return count < limit
+        }
+        return count
+    }
+}

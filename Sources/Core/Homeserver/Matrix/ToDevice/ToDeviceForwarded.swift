@@ -1,6 +1,6 @@
 import Encryption
 package import Primitives
-package import Projections
+import Projections
 
 /// A message that carries to-device messages from the sender's partition to the recipient's.
 package struct ToDeviceForwarded: PartitionMessage {
@@ -50,25 +50,5 @@ package struct ToDeviceForwarded: PartitionMessage {
         case .absent: return .parked
         case .destroyed, .lost: return .replaced([])
         }
-    }
-}
-
-extension StateReader {
-    /// Counts the `ToDeviceForwarded` messages for `target` after a sequence number, up to `limit`.
-    package func queuedToDeviceCount(
-        for target: PartitionID,
-        after sequence: UInt64,
-        limit: Int
-    ) throws -> Int {
-        var count = 0
-        try scan(
-            keys.outbox,
-            from: keys.outboxRow(target, sequence + 1),
-            to: keys.outboxRow(target, .max)
-        ) { _, message in
-            if message.first == ToDeviceForwarded.kind { count += 1 }
-            return count < limit
-        }
-        return count
     }
 }
