@@ -197,3 +197,21 @@ def test_media_store_receives_serves_and_purges_the_files_of_a_regional_account(
     count = len(bucket.objects())
     offices.eu.cli("media", "purge", next(iter(files)), "--yes")
     eventually(lambda: len(bucket.objects()) == count - 1, "the purged file has left the store", 120)
+
+
+@pytest.mark.ci
+def test_lost_region_is_recovered_online(context):
+    context.transport = Transport.TLS
+    offices = Offices(context)
+    anna, mei = offices.anna, offices.user("mei")
+    room = offices.rooms_with(mei)[1]
+    event = anna.send(room, "1", "before the loss")
+    assert offices.content(room, event)["body"] == "before the loss"
+    for name in "def":
+        offices.nodes[name].kill()
+    offices.wait_until(lambda status: status["nodes_up"] == "3 of 6" and "Both" not in status["next_step"], offices.eu)
+    assert cli_json(offices.eu, "cluster", "recover", "--region", "asia", "--yes")["state"] == "complete"
+
+    assert refusal(mei.clone(offices.eu.port).sync).status == 401
+    later = Client.login(offices.eu.port, "mei", PASSWORD).send(room, "2", "after the loss")
+    assert [offices.content(room, one)["body"] for one in (event, later)] == ["before the loss", "after the loss"]
