@@ -215,7 +215,10 @@ def test_root_locks_a_user_on_a_node_without_a_quorum(context, ending):
         for region in "eu", "us":
             cluster.destroy(region)
         node.cli("cluster", "recover", "--yes", "--force", timeout=120)
-    elif ending == "restart":
+        assert refusal(Client.login, node.port, "anna").errcode == "M_USER_LOCKED"
+        assert refusal(ben.clone(node.port).sync).errcode == "M_UNKNOWN_TOKEN"
+        return
+    if ending == "restart":
         node.kill()
         cluster.heal()
         node.start()

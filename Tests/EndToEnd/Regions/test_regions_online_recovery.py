@@ -390,3 +390,20 @@ def test_recovery_survives_a_lost_survivor_a_crash_and_lost_files(context):
     standby.cli("cluster", "recover", "--yes", "--force", timeout=120)
     mei = Client.login(standby.port, "mei")
     assert {event, _send(mei, room)} <= _history(mei, room)
+
+
+@pytest.mark.timeout(600)
+def test_backup_continues_when_the_last_other_region_is_cut_off_under_the_mixed_goal(context):
+    cluster = RegionalCluster(context, {"eu": 3, "us": 3, "asia": 1}, 10, SETTINGS)
+    cluster.set_policy("eu", "mixed")
+    home = cluster.nodes["eu1"]
+    home.cli("backup", "start", str(context.scratch / "target"), "--recovery-file", str(context.scratch / "recovery"))
+    cluster.destroy("us")
+    _wait_until_down(cluster, "us", home)
+    assert _recover(home, "us", "--yes")["state"] == "complete"
+    eventually(lambda: home.cli("cluster", "can-stop", "asia1", check=False).returncode == 0, "eu has a majority", 120)
+    anna = Client.register(home.port, "anna")
+    room = anna.create_room()
+    cluster.cut("asia")
+    eventually(lambda: _try_to_send(anna, room), "the home region accepts writes")
+    _wait_until_restorable(home)

@@ -146,13 +146,15 @@ package struct ClusterRecovery: Sendable {
     }
 
     /// Returns the data partitions that a lost region may have changed for a long time while it was
-    /// cut off. The home region counts only if the evidence of such a cut is ignored.
+    /// cut off. The home region, and voters in several regions, count only if the evidence of such
+    /// a cut is ignored.
     private func partitionsOfLostRegions(
         _ status: ClusterStatus,
         isForced: Bool
     ) -> Set<PartitionID> {
         let topology = node.topology
         return Set(node.map.all).filter { partition in
+            if topology.goal(of: partition) == .region { return isForced }
             guard topology.goal(of: partition) == .zone,
                 let region = topology.region(of: partition),
                 isForced || !topology.followsControl(partition)

@@ -24,6 +24,13 @@ extension SnapshotSource {
                 && !topology.followsControl(partition)
                 && topology.region(of: partition) == topology.region(of: node.number)
         }
+        // A region that the control partition needs is never recovered online.
+        if !open.isEmpty, let own = topology.region(of: node.number),
+            node.cluster()?.withoutQuorum(afterLossOf: topology.members(in: own).map(\.id))
+                .contains(.control) == true
+        {
+            return nil
+        }
         let deadline = MonotonicTime.now.adding(milliseconds: Self.copyWaitMilliseconds)
         while !open.isEmpty, MonotonicTime.now < deadline {
             for group in node.cluster()?.groups ?? []
