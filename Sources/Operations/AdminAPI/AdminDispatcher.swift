@@ -89,13 +89,17 @@ package struct AdminDispatcher: Sendable {
         // notified.
         let owners = ready?.gateway.owners ?? []
         let value: JSONValue
-        let isLocalLock =
-            ["user.lock", "user.unlock"].contains(rule.name) && ready?.localLocks.isIsolated == true
+        let isCutOff =
+            switch rule.name {
+            case "user.lock", "user.unlock": ready?.localLocks.isIsolated == true
+            case "user.list", "user.show": ready?.gateway.reading.isUnreachable(.audit) == true
+            default: false
+            }
         // A remote command cannot get this far without a quorum.
-        if rule.audit == .repair || isLocalLock, request.remoteUser == nil {
+        if rule.audit == .repair || isCutOff, request.remoteUser == nil {
             guard let links = view.withLock({ $0 })?.links else { throw notReady }
             // The spool stores no names.
-            if isLocalLock, let user = auditEvent.subject.flatMap({ UserID($0.raw) }),
+            if isCutOff, let user = auditEvent.subject.flatMap({ UserID($0.raw) }),
                 let keyID = try? ready?.gateway.reading.keyID(of: user)
             {
                 auditEvent.details.append(AuditDetail("subject_key_id", String(keyID)))

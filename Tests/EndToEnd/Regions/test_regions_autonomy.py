@@ -61,8 +61,14 @@ def status_of(node, path, client=None):
 def test_region_serves_its_accounts_and_queues_locks_during_a_cut(context):
     cluster, europe, asia = start_regions(context)
     anna, mei = Client.register(europe[0].port, "anna"), Client.register(asia[0].port, "mei")
+    room = anna.clone(asia[0].port).create_room(preset="public_chat", room_alias_name="office")
     cut(cluster)
 
+    assert mei.post(f"{CLIENT}/join/%23office:{mei.user.partition(':')[2]}", {})["room_id"] == room
+    assert {user["user_id"] for user in cli_json(asia[0], "user", "list")["users"]} == {anna.user, mei.user}
+    assert room in europe[0].cli("room", "list").stdout
+    for node in europe[1], asia[1]:
+        eventually(lambda: node.cli("cluster", "can-stop", check=False).returncode == 0, "a node may restart")
     phone = Client.login(asia[1].port, "mei")
     assert download(mei, upload(phone, b"a file")) == b"a file"
     wait_locked(anna, asia, False)
@@ -70,6 +76,7 @@ def test_region_serves_its_accounts_and_queues_locks_during_a_cut(context):
     assert cli_json(europe[0], "user", "lock", "mei")["lock_pending"]
     wait_locked(anna, asia)
     wait_locked(mei, europe)
+    assert cli_json(asia[1], "user", "show", "anna")["lock_pending"]
     assert not is_locked(anna) and not is_locked(mei)
 
     cluster.heal()
@@ -119,6 +126,7 @@ def test_sessions_and_account_data_need_no_other_region(context):
 
     # The whole region loses power, except for one node that stops in time.
     asia[0].stop()
+    eventually(lambda: "would lose" in asia[1].cli("cluster", "can-stop", check=False).stderr, "no other node may stop")
     for node in asia[1:]:
         node.kill()
     for node in asia:
@@ -180,7 +188,8 @@ def test_console_and_scim_queue_locks_and_a_withdrawal_keeps_the_other_sides_loc
     assert "Lock pending" in console.get("users?q=mei").text
     assert cli_json(europe[1], "user", "show", "leaver")["lock_pending"]
     assert "cannot reach" in europe[0].cli("user", "suspend", "lin", check=False).stderr
-    assert "lock_pending" not in cli_json(asia[0], "user", "lock", "lin")
+    locked = cli_json(asia[0], "user", "lock", "lin")
+    assert "lock_pending" not in locked and locked["nodes_unreachable"]
     assert "pending" in europe[0].cli("user", "lock", "lin").stdout
     assert not cli_json(europe[1], "user", "unlock", "lin")["locked"]
     # Root can block even the last owner.

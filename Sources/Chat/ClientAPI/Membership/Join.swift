@@ -18,7 +18,8 @@ extension Endpoint {
         rate: .join
     ) { call in
         let reason = try call.optionalBody().text("reason")
-        return try await call.join(try await call.resolve(call.path("roomIdOrAlias")), reason)
+        let roomID = try await call.with(.confirmedIfReachable).resolve(call.path("roomIdOrAlias"))
+        return try await call.join(roomID, reason)
     }
 }
 

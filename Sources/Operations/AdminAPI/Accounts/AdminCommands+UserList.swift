@@ -18,7 +18,7 @@ extension AdminCommands {
         }
         return try waiting { [gateway] in
             let groups = try await GroupAdministration(gateway).groupNamesByUser()
-            let view = try await gateway.reading.latestOfAccounts()
+            let view = try await gateway.reading.latestOfAccounts(.confirmedIfReachable)
             let (activity, now) = (try view.lastActivityByUser(), gateway.time)
             let needsNames = !paging.search.isEmpty || request.sort == .name
             let names = needsNames ? try view.displayNames() : [:]

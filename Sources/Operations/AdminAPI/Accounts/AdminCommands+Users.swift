@@ -9,6 +9,7 @@ import KeyFiles
 import MatrixModel
 import MultiRaft
 import NodeStorage
+import Partitions
 import Primitives
 import Queries
 
@@ -314,6 +315,12 @@ extension AdminCommands {
         )
         if account.hasPendingLock { response.lockPending = true }
         if isLocal { response.thisNodeOnly = true }
+        if isLocked, gateway.reading.readsLocally, let status = node.cluster(),
+            status.brokenLink != nil
+                || node.topology.members.contains(where: { !status.isUp($0.id) })
+        {
+            response.nodesUnreachable = true
+        }
         return response
     }
 

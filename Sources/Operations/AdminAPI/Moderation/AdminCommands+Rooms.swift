@@ -16,7 +16,9 @@ extension AdminCommands {
         let inactivity = try Paging.inactivity(days: request.inactiveDays)
         return try waiting { [gateway] in
             let policy = try await gateway.reading.latestRetention().policy
-            let (view, now) = (try await gateway.reading.latestOfAll(), gateway.time)
+            let (view, now) = (
+                try await gateway.reading.latestOfAll(.confirmedIfReachable), gateway.time
+            )
             let found = try rooms(matching: paging.search, in: view).filter { room in
                 if let kind = request.kind, try room.state.kind() != kind { return false }
                 if let inactivity, try room.lastActivity().adding(milliseconds: inactivity) > now {

@@ -8,13 +8,20 @@ import Primitives
 extension ClusterView {
     /// Returns the result of `cluster.can-stop`, or throws the reason not to stop the node.
     package func canStop(_ request: CanStopRequest) throws(AdminFailure) -> CanStopResponse {
-        let clusterStatus = try clusterStatus()
+        var clusterStatus = try clusterStatus()
         let node = try findOrOwn(request.name, clusterStatus)
         guard clusterStatus.awaited == 0 else {
             throw AdminFailure(
                 .clusterQuorum,
                 "This node is still receiving its replicas. Run the command on another node."
             )
+        }
+        let unavailable = clusterStatus.withoutQuorum
+        // A node can restart during a network cut, because it has no vote on the other side.
+        if self.node.lockQueue != nil {
+            clusterStatus.groups.removeAll {
+                unavailable.contains($0.partition) && !($0.voters + $0.outgoing).contains(node.id)
+            }
         }
         let lost = clusterStatus.withoutQuorum
         guard lost.isEmpty else {
@@ -44,7 +51,10 @@ extension ClusterView {
         if losing.isEmpty {
             try checkDegraded(members, without: node.id, clusterStatus, allowsNone: requiresHealth)
         }
-        if let files = try filesBehind(without: node.id, clusterStatus, isPermanent: false) {
+        // Files cannot be counted without the home region, but each quorum has its own uploads.
+        if !unavailable.contains(.control),
+            let files = try filesBehind(without: node.id, clusterStatus, isPermanent: false)
+        {
             throw AdminFailure(
                 .clusterMedia,
                 "Do not stop the node: some media would become unavailable. \(files.text)"

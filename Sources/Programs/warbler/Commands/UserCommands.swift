@@ -382,7 +382,11 @@ struct UserLock: ParsableCommand {
             side of the network cut now, and everywhere when the link returns. To block the \
             user on the other side too, run this command as root on a node there.
             """
-        node.show(response, note: response.lockPending == true ? note : nil)
+        let warning = response.nodesUnreachable.map { _ in
+            "A node that is cut off still serves the user. Run `warbler cluster status`, and repeat "
+                + "this command as root on the nodes that have lost their link."
+        }
+        node.show(response, note: response.lockPending == true ? note : warning)
     }
 }
 

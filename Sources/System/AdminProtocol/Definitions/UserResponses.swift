@@ -132,6 +132,8 @@ package struct UserLockResponse: Codable, Sendable {
     package var lockPending: Bool?
     /// True if the command has affected only one node, which has no quorum, and otherwise nil.
     package var thisNodeOnly: Bool?
+    /// True if a node of a multi-region cluster may not receive the lock, and otherwise nil.
+    package var nodesUnreachable: Bool?
     package init(userID: UserID, locked: Bool, lockedByProvider: Bool) {
         (self.userID, self.locked, self.lockedByProvider) = (userID, locked, lockedByProvider)
     }
