@@ -85,9 +85,10 @@ extension AdminCommands {
     private func advice(during recovery: RegionRecoveryRow) -> String {
         let wait =
             "It waits for \(names(recovery.awaited)). Start any of these nodes that is down, or "
-            + "remove it with `warbler cluster remove`. "
+            + "remove it with `warbler cluster remove`. If its whole region is lost, recover that "
+            + "region too. "
         return "The recovery continues in the background. " + (recovery.awaited.isEmpty ? "" : wait)
-            + "To follow it, run `warbler cluster recover --region \(recovery.region) --yes`."
+            + "To follow it, run `warbler cluster status`."
     }
 
     /// Returns the time up to which this node has all writes of a partition, in milliseconds.

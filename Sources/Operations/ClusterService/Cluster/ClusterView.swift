@@ -262,8 +262,8 @@ package struct ClusterView: Sendable {
         let down = nodes.filter { !clusterStatus.isUp($0.id) }
         if !down.isEmpty, let region = regionsWithoutQuorum(clusterStatus).first {
             return "Check the network to region \(region), where the nodes may still be running, "
-                + "and start the nodes that are down. If the region is permanently lost, see "
-                + "`warbler guide RecoverFromRegionLoss`."
+                + "and start the nodes that are down. See `warbler guide WorkDuringNetworkCut`. "
+                + "If the region is permanently lost, see `warbler guide RecoverFromRegionLoss`."
         }
         if !down.isEmpty, clusterStatus.withoutQuorum.contains(.control),
             let queue = node.lockQueue, queue != .control

@@ -61,7 +61,7 @@ enum Outage {
         switch self {
         case .noQuorum:
             Text(
-                "This node cannot reach a majority of the nodes (a quorum), so it can neither store messages nor verify sign-ins. The console returns by itself when enough nodes are back."
+                "This node cannot reach a majority of the nodes (a quorum), so it can store messages only in a region that has its own quorum. The console returns by itself when enough nodes are back."
             )
         case .starting:
             Text("The console opens by itself when the node is ready.")

@@ -49,6 +49,8 @@ extension ConsoleContext {
         let note =
             if count > 0 {
                 t("Nodes that may fail safely")
+            } else if status.hasQuorum == false {
+                t("Quorum lost")
             } else if status.members.count == 1 {
                 t("High availability needs three nodes")
             } else {
@@ -65,7 +67,7 @@ extension ConsoleContext {
         let text =
             status.hasQuorum == false
             ? t(
-                "Some rooms and accounts are unavailable, because too few of their nodes are running."
+                "Some rooms and accounts are unavailable, because too few of their nodes are reachable."
             )
             : t(
                 "Node \(names) is down, but the chat is still available.",
@@ -81,7 +83,9 @@ extension ConsoleContext {
 
     /// Returns a warning if a cluster of several nodes needs every node that is running.
     func toleranceWarning(_ status: ClusterStatusResponse) -> HTML {
-        guard status.members.count > 1, status.failureTolerance.integer == 0 else { return "" }
+        guard status.members.count > 1, status.failureTolerance.integer == 0,
+            status.regions == nil || status.hasQuorum != false
+        else { return "" }
         let title = t("The cluster cannot tolerate another node failure.")
         let text = t(
             "Stopping a running node can stop the chat. Before you drain or remove a running node, start the nodes that are down or add a node."

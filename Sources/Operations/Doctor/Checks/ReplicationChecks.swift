@@ -17,7 +17,7 @@ extension DoctorCheck {
         ) { snapshot in
             guard let hasQuorum = try snapshot.cluster.get().hasQuorum else { throw noReplicas }
             return hasQuorum
-                ? nil : "This node cannot reach a majority of the voters, so writes fail."
+                ? nil : "Writes fail in the partitions whose quorum this node cannot reach."
         },
         DoctorCheck(
             "cluster-nodes",
