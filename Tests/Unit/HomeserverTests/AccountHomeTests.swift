@@ -65,7 +65,9 @@ struct AccountHomeTests {
         return try facts.compactMap {
             guard case .outboxQueued(let queued) = $0, queued.target == home.raw else { return nil }
             var reader = ByteReader(queued.message)
-            return try Fact(from: &reader)
+            let fact = try Fact(from: &reader)
+            guard case .membershipForwarded(let message) = fact else { return fact }
+            return .membershipForwarded(.init(message.change, at: .zero))
         }
     }
 
@@ -106,7 +108,9 @@ struct AccountHomeTests {
         let ban = change("ban", at: 5)
         _ = try hashed.run(delivery(1, .membershipChanged(ban)))
         #expect(
-            try forwarded(by: hashed.run(assign).decision) == [.membershipForwarded(.init(ban))]
+            try forwarded(by: hashed.run(assign).decision) == [
+                .membershipForwarded(.init(ban, at: .zero))
+            ]
         )
         #expect(try hashed.reader.memberships(user).isEmpty)
     }
@@ -117,7 +121,7 @@ struct AccountHomeTests {
         _ = try hashed.decide(assign)
         let invite = change("invite", at: 5)
         let decision = try hashed.decide(delivery(1, .membershipChanged(invite)))
-        #expect(try forwarded(by: decision) == [.membershipForwarded(.init(invite))])
+        #expect(try forwarded(by: decision) == [.membershipForwarded(.init(invite, at: .zero))])
         let redaction = Fact.strippedStateRedacted(
             .init(
                 roomID: room,
@@ -133,10 +137,12 @@ struct AccountHomeTests {
     @Test("A forwarded membership is dropped only if a later one has overtaken it")
     func overtaken() throws {
         var regional = try leader(of: home)
-        _ = try regional.run(delivery(1, .membershipForwarded(.init(change("invite", at: 5)))))
+        _ = try regional.run(
+            delivery(1, .membershipForwarded(.init(change("invite", at: 5), at: 1)))
+        )
         #expect(try regional.reader.membership(user, room)?.membership == "invite")
         _ = try regional.run(delivery(2, .membershipChanged(change("ban", at: 7))))
-        _ = try regional.run(delivery(3, .membershipForwarded(.init(change("join", at: 6)))))
+        _ = try regional.run(delivery(3, .membershipForwarded(.init(change("join", at: 6), at: 1))))
         #expect(try regional.reader.membership(user, room)?.membership == "ban")
     }
 }

@@ -21,8 +21,8 @@ enum GoldenAccountHomes {
     static let facts = [
         GoldenFact(fact: .accountHome(home), hex: "d501" + "04406e3a74" + "0025"),
         GoldenFact(
-            fact: .membershipForwarded(MembershipForwarded(ban)),
-            hex: "dc01" + "04406e3a74" + "0421723a74" + "0362616e" + "022465" + "0440613a74"
+            fact: .membershipForwarded(MembershipForwarded(ban, at: 7)),
+            hex: "dc0107" + "04406e3a74" + "0421723a74" + "0362616e" + "022465" + "0440613a74"
                 + "000300000000000004000000"
         ),
     ]

@@ -69,7 +69,7 @@ package struct AssignAccountHome: CommandPayload {
         var (facts, bytes) = ([Fact.accountHome(home)], 0)
         try rows.rows(rows.keys.memberships(user)) { key, row in
             guard let room = key.last(as: RoomID.self) else { return true }
-            let message = MembershipForwarded(row, of: user, in: room)
+            let message = MembershipForwarded(row, of: user, in: room, at: context.logTime)
             facts += [.membershipForwarded(message), message.queued(for: home.partition)]
             bytes += message.withVersion().count
             return bytes <= Self.membershipBytesMax

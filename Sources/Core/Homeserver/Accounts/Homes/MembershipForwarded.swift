@@ -11,10 +11,15 @@ package struct MembershipForwarded: PartitionMessage {
     package var restoreRule: RestoreRule { .undo }
     package var recoveryRule: RecoveryRule { .reconciled }
     package var change: MembershipChanged
+    /// The log time of the hash partition when it forwarded the membership.
+    package var time: WallTime
 
-    package init(_ change: MembershipChanged) { self.change = change }
+    package init(_ change: MembershipChanged, at time: WallTime) {
+        (self.change, self.time) = (change, time)
+    }
 
-    init(_ row: MembershipRow, of user: UserID, in room: RoomID) {
+    init(_ row: MembershipRow, of user: UserID, in room: RoomID, at time: WallTime) {
+        self.time = time
         change = MembershipChanged(
             userID: user,
             roomID: room,
@@ -28,9 +33,13 @@ package struct MembershipForwarded: PartitionMessage {
         )
     }
 
-    package func encode(into writer: inout ByteWriter) { change.encode(into: &writer) }
+    package func encode(into writer: inout ByteWriter) {
+        writer.varint(time)
+        change.encode(into: &writer)
+    }
 
     package init(from reader: inout ByteReader) throws(DecodeError) {
+        time = try reader.wallTime()
         change = try MembershipChanged(from: &reader)
     }
 
@@ -45,6 +54,10 @@ package struct MembershipForwarded: PartitionMessage {
         in decider: inout Decider,
         _ context: DecisionContext
     ) throws -> MessageDisposition {
+        // The membership may be lost. The reconciliation has sent the room's current one instead.
+        if let restart = try decider.rows.restarts().last, time <= restart.time {
+            return .replaced([])
+        }
         if let known = try decider.rows.membership(change.userID, change.roomID),
             known.position.raw >= change.position
         {

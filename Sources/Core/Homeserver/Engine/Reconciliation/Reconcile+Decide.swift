@@ -36,7 +36,7 @@ extension Reconcile {
             facts = try decider.resendMembership(of: user, in: room)
         case .leaveLostRoom(let user, let room):
             guard let row = try rows.membership(user, room), row.position > .zero else { break }
-            var leave = MembershipForwarded(row, of: user, in: room).change
+            var leave = MembershipForwarded(row, of: user, in: room, at: .zero).change
             (leave.membership, leave.sender) = ("leave", user)
             (leave.position, leave.strippedState) = (0, [])
             facts = [.membershipChanged(leave)]

@@ -66,6 +66,11 @@ package struct ReconciliationPlan {
         for id in map.all { tails[id] = try source.reader(id).reconciliation().lostTail }
         let (closed, open) = (tails.keys.sorted(), map.all.filter { tails[$0] == nil })
         if try !closed.isEmpty && source.reader(.control).reconciliation().completed < recovery {
+            // A lost membership can be repaired only after it has reached its account.
+            for id in map.shared {
+                for case .membershipForwarded(let message) in try source.undelivered(id, to: open)
+                where tails[PartitionID(message.change.roomPartition)] != nil { return }
+            }
             // No repair may add an event before the cursors are back at the cut.
             for id in map.all { try rewindPushers(in: source.reader(id)) }
             try rewindDeliveries()

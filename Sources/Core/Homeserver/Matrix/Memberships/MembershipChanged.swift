@@ -107,7 +107,7 @@ package struct MembershipChanged: PartitionMessage {
         _ context: DecisionContext
     ) throws -> MessageDisposition {
         if let home = decider.forwardingTarget(userID) {
-            return .replaced([MembershipForwarded(self).queued(for: home)])
+            return .replaced([MembershipForwarded(self, at: context.logTime).queued(for: home)])
         }
         // The gateway may have read the account before its deactivation. The deactivation did not
         // know this room, so the user must leave it now.
