@@ -83,7 +83,9 @@ extension ReadService {
             for partition in row.partitions where history.recovery(of: partition) < row.number {
                 let previous = history.restarts[partition]?.last?.index ?? .zero
                 let chosen = row.group(partition)?.commits.dropLast(row.phase == .fencing ? 1 : 0)
-                history.pendingCuts[partition] = chosen?.filter { $0 >= previous }.min()
+                history.pendingCuts[partition] =
+                    chosen?.filter { $0 >= previous }.min()
+                    ?? (row.phase == .restarting ? previous : nil)
             }
         }
         history.version = version
