@@ -19,19 +19,24 @@ extension Simulation {
             return try readLocally(machineRandom.one(of: map.all), at: number, by: client)
         }
         let slot = machineRandom.below(histories.count)
-        process.read(slots.partitions[slot], knowing: histories[slot].lastCommitted)
+        process.read(
+            slots.partitions[slot],
+            knowing: histories[slot].lastCommitted,
+            cutCount: histories[slot].cuts.count
+        )
         wake(number)
     }
 
     func check(_ read: NodeOutput.Read, at number: Int) throws {
         let slot = slots[read.partition]
         if read.isConfirmed { progress.lastReads[number] = now }
+        let known = histories[slot].cuts[read.cutCount...].reduce(read.known, min)
         // If the read is not confirmed, the client is asked to retry.
-        guard read.isConfirmed, nodes[number].applied[slot] < read.known else { return }
+        guard read.isConfirmed, nodes[number].applied[slot] < known else { return }
         throw Violation(
             "a linearizable read sees all earlier commits",
             "node \(nodes[number].id) served a read of \(read.partition) at "
-                + "\(nodes[number].applied[slot]), but \(read.known) was already committed"
+                + "\(nodes[number].applied[slot]), but \(known) was already committed"
         )
     }
 }

@@ -18,6 +18,9 @@ extension ReplicaHistory {
             guard members.isVoter(candidate.replica) else { continue }
             let votes = disks.filter { !candidate.isOlder(than: $0) }.map(\.replica)
             guard members.isMajority(votes.contains) else { continue }
+            // Raft does not campaign with these members after it has stored a restart entry.
+            let tail = stride(from: candidate.last.raw, to: candidate.committed.raw, by: -1)
+            if tail.contains(where: { candidate[LogIndex($0)]?.isRestart == true }) { continue }
             throw Violation(
                 "every electable replica has all committed entries",
                 "replica \(candidate.replica), whose log ends at \(candidate.last) of "

@@ -31,6 +31,8 @@ struct ReplicaHistory {
     private var lost: DurableLog?
     /// Whether the group has lost its quorum with a region, and no restart entry is committed yet.
     private(set) var isRestarting = false
+    /// The last surviving index of each restart.
+    private(set) var cuts: [LogIndex] = []
     /// The committed entries that no survivor of a lost region had applied.
     private(set) var abandoned: [EntryFingerprint] = []
     /// The replicas of lost regions.
@@ -72,6 +74,7 @@ struct ReplicaHistory {
     /// Forgets the entries after `end`, and everything else that only lost machines know.
     mutating func beginRestart(after end: LogIndex, survivors: [Int]) {
         isRestarting = true
+        cuts.append(end)
         fenced.formUnion(votes.keys.filter { !survivors.contains($0.machine) })
         abandoned += committed.dropFirst(Int(end.raw))
         committed.removeSubrange(Int(end.raw)...)

@@ -49,6 +49,9 @@ struct OwnWrites {
         origins[write] = origin
     }
 
+    /// Stops expecting the acknowledged writes, but remembers what has been received.
+    mutating func forgetUnseen() { unseen = [] }
+
     mutating func beginPoll(at time: UInt64) {
         expected = unseen
         pollStart = time

@@ -54,7 +54,7 @@ struct SimulatedSyncClient {
     }
 
     /// Stops expecting the earlier writes, which may have been lost with a region.
-    mutating func forgetOwnWrites() { ownWrites = OwnWrites() }
+    mutating func forgetOwnWrites() { ownWrites.forgetUnseen() }
 
     /// Processes a `/sync` response body.
     mutating func receive(_ body: [UInt8], at time: UInt64) throws {

@@ -165,6 +165,8 @@ struct NodeOutput: Sendable {
         var partition: PartitionID
         /// The commit index when the read began.
         var known: LogIndex
+        /// The number of times that the history had lost entries when the read began.
+        var cutCount: Int
         var isConfirmed: Bool
     }
 
@@ -295,11 +297,12 @@ final class NodeProcess {
         }
     }
 
-    func read(_ partition: PartitionID, knowing known: LogIndex) {
+    func read(_ partition: PartitionID, knowing known: LogIndex, cutCount: Int) {
         node.readBarrier([partition]) { [output] error in
             let read = NodeOutput.Read(
                 partition: partition,
                 known: known,
+                cutCount: cutCount,
                 isConfirmed: error == nil
             )
             output.change { $0.reads.append(read) }
