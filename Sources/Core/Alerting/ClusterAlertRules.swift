@@ -5,6 +5,8 @@ package import Primitives
 package struct NodeFacts: Sendable {
     package var name: String
     package var isUp = true
+    /// Whether the node is in the observer's region, and that region has a quorum.
+    package var isInWorkingRegion = false
     /// Whether the free disk space is below the reserve.
     package var isBelowReserve = false
     /// The space on the file system of the data directory, or nil if the node has not reported.
@@ -57,7 +59,7 @@ extension AlertObservation {
                 for kind in kinds { skip(kind, name) }
                 // A node in a minority cannot distinguish its own isolation from the failure of
                 // the other nodes, and the alert about the quorum names them.
-                if hasQuorum != true, 2 * down.count >= nodes.count {
+                if hasQuorum != true, 2 * down.count >= nodes.count, !node.isInWorkingRegion {
                     skip(.nodeDown, name)
                 } else {
                     add(.nodeDown, name, "Node \(name) is unreachable.")

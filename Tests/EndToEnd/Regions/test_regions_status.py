@@ -7,6 +7,7 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 
 from harness import media
+from harness.alerts import firing
 from harness.backups import backup_status, restore, wait_for_backup, wait_for_files
 from harness.eventually import eventually
 from harness.groups import run
@@ -111,3 +112,19 @@ def test_both_sides_of_a_cut_report_their_queues_and_the_home_region_is_still_ba
     assert [region["state"] for region in status["regions"]] == ["connected", "recovering"]
     assert [region["name"] for region in world.status(eu)["regions"]] == ["eu"]
     assert "cannot have its own accounts" in eu.cli("user", "create", "mei", "--generate-password", "--region", "asia", check=False).stderr
+
+
+@pytest.mark.timeout(600)
+def test_alerts_about_nodes_and_backups_fire_during_a_cut(context):
+    settings = {"partitions": {"count": 4}, "testing": {"alert_hold_seconds": 3}}
+    world = RegionalCluster(context, {"eu": 3, "asia": 3}, 10, settings)
+    world.set_policy("eu", "zone")
+    eu = world.nodes["eu1"]
+    eu.cli("backup", "start", str(context.scratch / "target"), "--recovery-file", str(context.scratch / "recovery"))
+    wait_for_backup(eu)
+    world.cut("asia")
+    world.nodes["eu3"].kill()
+    eventually(
+        lambda: firing(eu), "the alerts fire", 180, interval=1,
+        until=lambda alerts: ("node_down", "eu3") in alerts and "backup_stale" in dict(alerts),
+    )  # fmt: skip

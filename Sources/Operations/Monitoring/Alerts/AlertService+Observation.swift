@@ -17,6 +17,8 @@ struct ClusterSnapshot: Sendable {
     let ownName: String
     let isDegraded: Bool
     let hasQuorum: Bool?
+    /// Whether this node of a multi-region cluster reaches the control partition.
+    let reachesHomeRegion: Bool
     let upgrade: UpgradeStatus
     let silences: AlertSilences
     let time: WallTime
@@ -27,9 +29,12 @@ struct ClusterSnapshot: Sendable {
 
     init(_ view: ClusterView, _ health: Health) throws {
         let cluster = try view.health()
+        let topology = view.node.topology
+        let working = view.node.lockQueue == nil ? nil : topology.region(of: view.node.number)
         nodes = cluster.nodes.map { member in
             var node = NodeFacts(name: member.name)
             node.isUp = member.isUp
+            node.isInWorkingRegion = working != nil && topology.region(of: member.id) == working
             // A full disk has its own alert.
             if member.degradation != .outOfSpace { node.degradation = member.degradation?.text }
             node.isBelowReserve = member.isDiskLow
@@ -43,6 +48,7 @@ struct ClusterSnapshot: Sendable {
         ownName = names[view.node.number] ?? ""
         isDegraded = cluster.nodes.contains { $0.isOwn && $0.degradation != nil }
         hasQuorum = health.lacksQuorum ? false : cluster.hasQuorum
+        reachesHomeRegion = view.node.lockQueue == .control
         upgrade = view.upgradeStatus(of: cluster)
         // Unreadable silences must not suppress all alerts.
         silences = (try? view.node.storedView().reader(.control).alertSilences()) ?? AlertSilences()

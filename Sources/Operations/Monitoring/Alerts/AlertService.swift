@@ -247,7 +247,9 @@ package final class AlertService: Sendable {
 
     private func job(for check: SlowCheck) -> Job {
         let isNotifier: @Sendable () -> Bool = { [self] in
-            let isNotifier = isNotifierWithQuorum
+            // Backups and integrations continue while another region is cut off.
+            let isHome = cluster.withLock { $0?.reachesHomeRegion == true }
+            let isNotifier = isNotifierWithQuorum || (isHome && engine.withLock { $0.isNotifier })
             if !isNotifier { checked.withLock { $0[check] = nil } }
             return isNotifier
         }
