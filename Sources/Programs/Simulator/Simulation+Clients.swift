@@ -182,6 +182,12 @@ extension Simulation {
             events.add(.poll(client: number), at: now + Span.milliseconds(300))
             return
         }
+        // The gateway reads the token's row first, so its node knows the account's partition.
+        let user = population.clients[number].user
+        guard readPath.service.partition(of: user) == partition(of: user) else {
+            note("node \(nodes[syncClient.node].id) cannot authenticate \(user) yet")
+            return events.add(.poll(client: number), at: now + Span.milliseconds(300))
+        }
         let poll = population.clients[number].syncClient?.beginPoll(at: now) ?? 0
         let request = request(
             of: population.clients[number],
