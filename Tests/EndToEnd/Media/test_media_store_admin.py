@@ -129,7 +129,8 @@ def test_removal_with_a_lost_file_must_be_forced(context):
     assert "is being removed" in text and "NAME" not in text
     eventually(lambda: store_status(node)["nodes"][0].get("files_to_move_back") == 1, "the removal stalls", 30)
     _refused(node, "unchanged", *STORE, "remove", "--force")
-    assert "no media store" in node.cli(*STORE, "remove", "--force", "--yes").stdout
+    assert "given up" in node.cli(*STORE, "remove", "--force", "--yes").stdout
+    assert "no media store" in node.cli(*STORE, "status").stdout
 
 
 def test_store_that_exceeds_the_disk_can_be_given_up_only_while_it_is_unreachable(context):
@@ -142,7 +143,8 @@ def test_store_that_exceeds_the_disk_can_be_given_up_only_while_it_is_unreachabl
         eventually(lambda: store_status(node)["nodes"][0]["reachable"] is False, "the outage is reported", 120, interval=0.5)
         _refused(node, "has no space", *STORE, "remove")
         _refused(node, "unchanged", *STORE, "remove", "--force")
-        assert "no media store" in node.cli(*STORE, "remove", "--force", "--yes").stdout
+        assert "given up" in node.cli(*STORE, "remove", "--force", "--yes").stdout
+        assert "no media store" in node.cli(*STORE, "status").stdout
     add_store(node, bucket.target, "1MiB")
     status = wait_for_offload(node)
     assert (status["stored_files"], status["damaged_files"], len(bucket.objects())) == (1, 0, 1)
