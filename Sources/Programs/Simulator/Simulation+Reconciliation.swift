@@ -133,7 +133,12 @@ extension Simulation {
             stored.insert(fact.event.eventID)
             inRooms["\(fact.event.stateKey ?? "") in \(fact.roomID)"] = fact.event.eventID
         }
-        for case .membershipChanged(let change) in facts {
+        for fact in facts {
+            // The hash partitions come first, and delete the rows that they forward.
+            if case .membershipForwarded(let moved) = fact {
+                inAccounts["\(moved.change.userID) in \(moved.change.roomID)"] = nil
+            }
+            guard case .membershipChanged(let change) = fact else { continue }
             let pair = "\(change.userID) in \(change.roomID)"
             guard let lost = inAccounts.updateValue(change, forKey: pair),
                 !stored.contains(lost.eventID), stored.contains(change.eventID)
