@@ -110,8 +110,8 @@ struct ReconciliationTests {
         #expect(world.log.mapValues(\.count) == lengths)
     }
 
-    private func recordLost(_ membership: String, in id: RoomID) {
-        let change = MembershipChanged(
+    private func lostChange(_ membership: String, in id: RoomID) -> MembershipChanged {
+        MembershipChanged(
             userID: bob,
             roomID: id,
             membership: membership,
@@ -122,7 +122,10 @@ struct ReconciliationTests {
             strippedState: [],
             isDirect: false
         )
-        world.apply([.membershipChanged(change)], in: home.partition)
+    }
+
+    private func recordLost(_ membership: String, in id: RoomID) {
+        world.apply([.membershipChanged(lostChange(membership, in: id))], in: home.partition)
     }
 
     private func expectAgreement(on membership: String) throws {
@@ -166,6 +169,29 @@ struct ReconciliationTests {
     func lostEvent(surviving: String, lost: String, expected: String) throws {
         if !surviving.isEmpty { world.member(room, bob, surviving) }
         recordLost(lost, in: room)
+        try recover(rows)
+        try expectAgreement(on: expected)
+    }
+
+    @Test(
+        "A lost leave or ban wins if it is still being forwarded to a recovered account",
+        arguments: [
+            ("", ["ban"], "ban"), ("invite", ["ban"], "ban"), ("invite", ["leave"], "leave"),
+            ("leave", ["invite", "ban"], "ban"), ("ban", ["leave"], "ban"),
+            ("leave", ["ban", "leave", "invite"], "leave"),
+        ]
+    )
+    func lostForwardedEvent(surviving: String, lost: [String], expected: String) throws {
+        if !surviving.isEmpty { world.member(room, bob, surviving) }
+        let sender = try #require(world.map.shared.first { $0 != home.partition })
+        for membership in lost {
+            var writer = ByteWriter()
+            let message = MembershipForwarded(lostChange(membership, in: room), at: now)
+            Fact.membershipForwarded(message).encode(into: &writer)
+            let queued = OutboxQueued(target: home.partition.raw, message: writer.bytes)
+            world.apply([.outboxQueued(queued)], in: sender)
+        }
+        world.restart(home.partition, recovery: 1)
         try recover(rows)
         try expectAgreement(on: expected)
     }

@@ -123,6 +123,8 @@ package struct ReconciliationPlan {
             add(.retire(user, keyID: keyID), in: source.directory.partition(of: user))
         }
         endStage()
+        try repeatForwardedExclusions(to: closed)
+        endStage()
         steps = later
         endStage()
     }
@@ -266,6 +268,32 @@ package struct ReconciliationPlan {
             try $0.redactedBy == nil && rows.event($0.eventID, in: room)?.event.redactedBy != nil
         }
         return isSame && lacksRedaction != true ? nil : .resendMembership(user, in: id)
+    }
+
+    /// Repeats the lost leaves and bans that are still being forwarded to a recovered account. The
+    /// account will discard these messages, so they are the only evidence.
+    private mutating func repeatForwardedExclusions(to closed: [PartitionID]) throws {
+        var latest: [UserID: [RoomID: MembershipChanged]] = [:]
+        for id in map.shared {
+            for case .membershipForwarded(let message) in try source.undelivered(id, to: closed) {
+                latest[message.change.userID, default: [:]][message.change.roomID] = message.change
+            }
+        }
+        let changes = latest.values.flatMap(\.values)
+        for change in changes.sorted(by: { ($0.userID, $0.roomID) < ($1.userID, $1.roomID) }) {
+            let (user, id, isBan) = (change.userID, change.roomID, change.membership == "ban")
+            let rows = source.reader(map.partition(of: id))
+            let own = try source.reader(source.directory.partition(of: user)).membership(user, id)
+            guard isBan || change.membership == "leave", own?.position.raw ?? 0 < change.position,
+                let room = try recoveredRoom(id),
+                try rows.location(of: change.eventID) == nil
+            else { continue }
+            let state = try rows.state("m.room.member", ByteString(user), in: room)
+            let current = state.map { membershipValue($0.event) } ?? "leave"
+            guard current != "ban", isBan || current != "leave" else { continue }
+            let replaced = state?.event.eventID
+            add(.exclude(user, from: id, isBan: isBan, replacing: replaced), in: rows.partition)
+        }
     }
 
     /// Repairs the memberships and aliases of which their rooms have no record.
