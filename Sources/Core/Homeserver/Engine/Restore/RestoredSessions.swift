@@ -243,6 +243,7 @@ struct RestoredSessions {
         {
             ended.deviceIDs = Set(ended.deviceIDs + earlier.deviceIDs).sorted()
             ended.passwordVersion = max(ended.passwordVersion, earlier.passwordVersion)
+            ended.time = max(ended.time, earlier.time)
             fact = .sessionsEnded(ended)
         }
         revocations[subject] = fact
