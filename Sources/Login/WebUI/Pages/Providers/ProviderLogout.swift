@@ -52,10 +52,14 @@ extension Endpoint {
 
 extension AccountService {
     /// Applies a logout once, regardless of how often and on which node it is received. A logout
-    /// for an unreachable region is queued, because providers do not repeat it.
+    /// for an unreachable region is queued, because most providers do not repeat it. A logout that
+    /// can be neither applied nor queued fails with status 503.
     fileprivate func end(_ logout: OpenIDLogout, at provider: OpenIDProvider) async throws {
         let identity = ExternalIdentity(provider: provider.id, subject: logout.subject)
-        guard let account = try await account(of: identity, .confirmedIfReachable) else { return }
+        var linked = try await self.account(of: identity, .confirmedIfReachable)
+        // The other side of a network cut may have linked the identity.
+        if linked == nil { linked = try await self.account(of: identity) }
+        guard let account = linked else { return }
         let request = LogoutRequested(
             userID: account.userID,
             keyID: account.keyID,
