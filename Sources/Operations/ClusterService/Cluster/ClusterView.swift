@@ -266,7 +266,7 @@ package struct ClusterView: Sendable {
                 + "If the region is permanently lost, see `warbler guide RecoverFromRegionLoss`."
         }
         if !down.isEmpty, clusterStatus.withoutQuorum.contains(.control),
-            let queue = node.lockQueue, queue != .control
+            let quorum = node.reachableQuorum, quorum != .control
         {
             return "This region is cut off, probably by a network partition. Repair the network, "
                 + "and see `warbler guide WorkDuringNetworkCut`. If the other nodes are permanently "

@@ -30,7 +30,8 @@ struct ClusterSnapshot: Sendable {
     init(_ view: ClusterView, _ health: Health) throws {
         let cluster = try view.health()
         let topology = view.node.topology
-        let working = view.node.lockQueue == nil ? nil : topology.region(of: view.node.number)
+        let quorum = view.node.reachableQuorum
+        let working = quorum == nil ? nil : topology.region(of: view.node.number)
         nodes = cluster.nodes.map { member in
             var node = NodeFacts(name: member.name)
             node.isUp = member.isUp
@@ -48,7 +49,7 @@ struct ClusterSnapshot: Sendable {
         ownName = names[view.node.number] ?? ""
         isDegraded = cluster.nodes.contains { $0.isOwn && $0.degradation != nil }
         hasQuorum = health.lacksQuorum ? false : cluster.hasQuorum
-        reachesHomeRegion = view.node.lockQueue == .control
+        reachesHomeRegion = quorum == .control
         upgrade = view.upgradeStatus(of: cluster)
         // Unreadable silences must not suppress all alerts.
         silences = (try? view.node.storedView().reader(.control).alertSilences()) ?? AlertSilences()
