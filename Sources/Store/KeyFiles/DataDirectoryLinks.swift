@@ -9,12 +9,14 @@ package enum DataDirectoryLinks {
     /// the entry's name up to its first hyphen. Administrators may keep other entries here, such as
     /// a link to a certificate. Uploaded files are too many to list, and are checked when opened.
     private static let depths: [String: Int] = [
-        "alerts": 0, "before": 3, "closed": 0, "contact": 0, "divergence": 0, "fenced": 0,
-        "identity": 0, "joining": 0, "locks": 0,
-        "keys": 1, "lock": 0, "log": 2, "mark": 0, "media": 1, "peers": 0, "rebuild": 2,
-        "recovered": 2, "recovering": 0, "restoring": 1, "scrub": 0, "seal": 0, "search": 2,
-        "seeded": 0, "state": 2, "thumbnails": 1, "unrecorded": 0, "usage": 0,
-    ]
+        "before": 3, "divergence": 0, "fenced": 0, "identity": 0, "joining": 0, "keys": 1,
+        "lock": 0, "log": 2, "mark": 0, "media": 1, "rebuild": 2, "recovered": 2, "recovering": 0,
+        "restoring": 1, "scrub": 0, "seal": 0, "search": 2, "seeded": 0, "state": 2,
+        "thumbnails": 1, "usage": 0,
+    ].merging(sealedNames.map { ($0, 0) }, uniquingKeysWith: max)
+
+    private static let sealedNames: [String] =
+        DirectorySeal.File.allCases.map(\.rawValue) + DirectorySeal.Cache.allCases.map(\.rawValue)
 
     /// Throws `E-NODE-TAMPERED` if one of the server's files or subdirectories is a symbolic link.
     /// The path of the data directory itself may contain links.

@@ -17,6 +17,7 @@ package final class DirectorySeal: Sendable {
     package enum File: String, CaseIterable, Sendable {
         case peers
         case auditSpool = "unrecorded"
+        case localLocks = "locks"
     }
 
     /// A file that the node can do without. It has a MAC, but the seal does not store its version.
@@ -24,14 +25,13 @@ package final class DirectorySeal: Sendable {
         case closedTimestamp = "closed"
         case alerts
         case contact
-        case localLocks = "locks"
     }
 
     private struct State {
         var record: SealRecord
         var authenticator: FileAuthenticator
         var log: (any KeyValueStore)?
-        /// The seal of the directory that has taken over the audit spool.
+        /// The seal of the directory that has taken over all files except `peers`.
         var successor: DirectorySeal?
     }
 
@@ -75,23 +75,25 @@ package final class DirectorySeal: Sendable {
     /// - Throws: `E-NODE-TAMPERED` if the file is not as this node last wrote it.
     package func read(_ file: File) throws -> [UInt8]? {
         try state.withLock { state in
-            if file == .auditSpool, let next = state.successor { return try next.read(file) }
-            let bytes = try readSmallFile(path(file.rawValue))
-            guard state.record.accepts(bytes, as: file) else {
-                let problem = bytes == nil ? "is missing" : "is not the file that this node wrote"
-                throw Self.tampered("\(path(file.rawValue)) \(problem)")
-            }
-            return bytes
+            if file != .peers, let next = state.successor { return try next.read(file) }
+            return try read(file, acceptedBy: state.record)
         }
+    }
+
+    private func read(_ file: File, acceptedBy record: SealRecord) throws -> [UInt8]? {
+        let bytes = try readSmallFile(path(file.rawValue))
+        guard record.accepts(bytes, as: file) else {
+            let problem = bytes == nil ? "is missing" : "is not the file that this node wrote"
+            throw Self.tampered("\(path(file.rawValue)) \(problem)")
+        }
+        return bytes
     }
 
     /// Durably replaces a file, or deletes it if `bytes` is nil. After a crash, the file has its
     /// old or its new contents, and both are accepted.
     package func write(_ bytes: [UInt8]?, to file: File) throws {
         try state.withLock { state in
-            if file == .auditSpool, let next = state.successor {
-                return try next.write(bytes, to: file)
-            }
+            if file != .peers, let next = state.successor { return try next.write(bytes, to: file) }
             let path = path(file.rawValue)
             let found = try readSmallFile(path)
             let new = SealRecord.hash(of: bytes)
@@ -107,9 +109,13 @@ package final class DirectorySeal: Sendable {
         }
     }
 
-    /// Sends all later reads and writes of the audit spool to a directory that replaces this one.
-    package func redirectAuditSpool(to successor: DirectorySeal) {
-        state.withLock { $0.successor = successor }
+    /// Copies the local locks to a directory that replaces this one. Later reads and writes of the
+    /// locks and of the audit spool use that directory.
+    package func redirect(to successor: DirectorySeal) throws {
+        try state.withLock { state in
+            try successor.write(read(.localLocks, acceptedBy: state.record), to: .localLocks)
+            state.successor = successor
+        }
     }
 
     /// Returns the contents of a cache, or nil if it is missing, unreadable or not authentic.

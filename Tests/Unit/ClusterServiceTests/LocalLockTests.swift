@@ -1,4 +1,6 @@
 import AdminAPI
+import AdminProtocol
+import AuditLog
 import GatewayCore
 import GatewayTestSupport
 import Homeserver
@@ -32,6 +34,20 @@ struct LocalLockTests {
                 #expect(anna.locks == .byAdministrator && !anna.hasPendingLock)
                 #expect(try await test.gateway.account(users[1])?.locks.isEmpty == true)
             }
+        }
+    }
+
+    @Test("Reads cannot fill the audit spool, which a local lock needs")
+    func spoolReserve() async throws {
+        try await TestNode.run { test in
+            let spool = test.files.auditSpool
+            let details = (0..<100).map { AuditDetail("n\($0)", String(repeating: "x", count: 99)) }
+            #expect(throws: AdminFailure.self) {
+                for _ in 0..<1_000 {
+                    try spool.add(AuditEvent("user.list", details: details), isRead: true)
+                }
+            }
+            try spool.add(AuditEvent("user.lock", details: details))
         }
     }
 }

@@ -29,8 +29,10 @@ package final class LocalLocks: Sendable {
     }
 
     /// Applies the stored locks. Call this before the node serves requests or commands.
+    ///
+    /// - Throws: `E-NODE-TAMPERED` if the file was changed or deleted.
     package func load() throws {
-        var reader = ByteReader(seal.read(cache: .localLocks) ?? [])
+        var reader = ByteReader(try seal.read(.localLocks) ?? [])
         var stored: Set<UInt64> = []
         while !reader.isAtEnd { stored.insert(try reader.varint()) }
         keyIDs.withLock { [stored] in $0 = stored }
@@ -53,17 +55,20 @@ package final class LocalLocks: Sendable {
     private func store(_ keyIDs: Set<UInt64>, changing user: UserID) throws {
         var writer = ByteWriter()
         for keyID in keyIDs.sorted() { writer.varint(keyID) }
-        try seal.write(writer.bytes, toCache: .localLocks)
+        try seal.write(keyIDs.isEmpty ? nil : writer.bytes, to: .localLocks)
         gateway.reading.setLocalLocks(keyIDs, changing: user)
     }
 
     private func submit(_ run: JobRun) throws {
-        guard keyIDs.withLock({ !$0.isEmpty }) else { return }
-        for account in try gateway.reading.localView().accounts() {
+        let reading = gateway.reading
+        guard keyIDs.withLock({ !$0.isEmpty }),
+            !isIsolated || !reading.accountPartitions.allSatisfy(reading.isUnreachable)
+        else { return }
+        for account in try reading.localView().accounts() {
             let (user, keyID) = (account.userID, account.keyID)
             run.attempt {
                 try keyIDs.withLock { stored in
-                    guard stored.contains(keyID), !isIsolated || gateway.reading.isReachable(user)
+                    guard stored.contains(keyID), !isIsolated || reading.isReachable(user)
                     else { return }
                     try gateway.waiting { [self] in try await submitLock(of: user) }
                     try store(stored.subtracting([keyID]), changing: user)

@@ -128,9 +128,6 @@ package struct ClusterRecovery: Sendable {
         try checkNothingWasCommitted(since: survivor)
         let seal = try restored.seal()
         try seal.distrustGenerations(before: files.keyRings.seal.firstTrustedGeneration)
-        if let locks = files.keyRings.seal.read(cache: .localLocks) {
-            try seal.write(locks, toCache: .localLocks)
-        }
         try files.auditSpool.move(to: seal)
         isComplete = true
         if configuration.keys.provider == .env {

@@ -37,23 +37,26 @@ package struct AuditSpool: Sendable {
         }
     }
 
-    /// Moves the queue to a data directory that is about to replace this one.
+    /// Moves the queue and the local locks to a data directory that is about to replace this one.
     package func move(to successor: DirectorySeal) throws {
         try Self.fileLock.withLock { _ in
             try successor.write(read(), to: .auditSpool)
-            seal.redirectAuditSpool(to: successor)
+            try seal.redirect(to: successor)
         }
     }
 
     /// Appends an event. The event is durable when this method returns.
-    package func add(_ event: AuditEvent) throws(AdminFailure) {
+    ///
+    /// - Parameter isRead: Whether the event only reads data. Such events may use half of the file,
+    ///   so that a script that polls cannot prevent a lock or a recovery.
+    package func add(_ event: AuditEvent, isRead: Bool = false) throws(AdminFailure) {
         var event = event
         (event.subject, event.address, event.device, event.personal) = (nil, nil, nil, [])
         event.details.append(AuditDetail("event_time", utc(WallTime.now)))
         do {
             try Self.fileLock.withLock { _ in
                 let all = (try read() ?? []) + Self.encode(event)
-                guard all.count <= Self.bytesMax else {
+                guard all.count <= Self.bytesMax / (isRead ? 2 : 1) else {
                     throw DecodeError.invalid("the file has reached its size limit")
                 }
                 try seal.write(all, to: .auditSpool)
@@ -69,9 +72,10 @@ package struct AuditSpool: Sendable {
     /// Runs `body`, and records one event before it and one with its outcome.
     package func recording(
         _ event: AuditEvent,
+        isRead: Bool = false,
         _ body: () throws(AdminFailure) -> JSONValue
     ) throws(AdminFailure) -> JSONValue {
-        try add(event.with(.begun))
+        try add(event.with(.begun), isRead: isRead)
         var outcome = AuditEvent.Outcome.failed
         defer { try? add(event.with(outcome)) }
         let value = try body()

@@ -20,7 +20,9 @@ package enum RecoveredDirectory {
         "log", "state", "keys", "mark", "identity", "peers", "closed", "joining",
     ]
     /// The files that belong to a node key ring, but are not data by themselves.
-    private static let sealedNames = ["seal", "unrecorded", "locks", "contact"]
+    private static let sealedNames =
+        ["seal", DirectorySeal.Cache.contact.rawValue]
+        + DirectorySeal.File.allCases.map(\.rawValue).filter { !names.contains($0) }
 
     /// Returns whether the directory contains any server data.
     package static func hasData(in directory: String) throws -> Bool {
