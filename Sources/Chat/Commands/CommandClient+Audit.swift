@@ -35,6 +35,13 @@ extension CommandClient {
         _ = try await perform(.recordAuditEvents(RecordAuditEvents(drafts)), in: partition)
     }
 
+    /// The region's partition that queues audit entries while the audit partition is unreachable.
+    /// It is nil at other times, and if this node reaches no such partition.
+    package var auditQueue: PartitionID? {
+        guard reading.isUnreachable(.audit), let queue = node.lockQueue() else { return nil }
+        return queue == .control ? nil : queue
+    }
+
     /// Wraps a command with its audit entry, if the command must be audited.
     func audited(_ command: Command, in partition: PartitionID) async throws(MatrixError) -> Command
     {
@@ -127,7 +134,7 @@ extension CommandClient {
                     .init(time: source.time, count: count, draft: try await draft(of: event))
                 )
             }
-            if reading.isUnreachable(.audit), let queue = node.lockQueue(), queue != .control {
+            if let queue = auditQueue {
                 let drafts = counts.map { counted in
                     var draft = counted.draft
                     draft.event.details.insert(AuditDetail("count", String(counted.count)), at: 0)

@@ -26,6 +26,15 @@ extension ReadService {
         freshness.unreachable().contains(partition)
     }
 
+    /// Waits until this node has either reached or given up each partition that stores locks or
+    /// audit entries. A node notices a network cut for each partition at a different time.
+    package func probeQuorums() async {
+        guard readsLocally else { return }
+        let partitions = Set(freshness.lockQueues() + [.audit])
+        // A partition that holds an election is not unreachable, even if its barrier fails.
+        _ = try? await latest(in: partitions, .confirmedIfReachable)
+    }
+
     /// Waits until the local roles and groups are recent enough for a local read.
     package func refreshControl() async throws { _ = try await latest(in: [.control], .local(nil)) }
 

@@ -68,6 +68,13 @@ package struct AdminDispatcher: Sendable {
             request.arguments["room_id"] = .string(try ready.resolvingAlias(room))
             (request, call) = CommandHandlers.shared.bind(request)
         }
+        // Decide this once, so that the handler and the audit entry agree if the network changes.
+        let auditPartition: PartitionID? =
+            if let ready, rule.worksDuringCut, request.remoteUser == nil {
+                try ready.reachableAuditPartition()
+            } else {
+                .audit
+            }
         func work() throws(AdminFailure) -> JSONValue {
             try withoutActuallyEscaping(progress) { progress in
                 let context = CommandContext(
@@ -75,6 +82,7 @@ package struct AdminDispatcher: Sendable {
                     ready: ready,
                     caller: caller,
                     role: permit.role,
+                    isIsolated: auditPartition == nil,
                     outputFile: request.outputFile,
                     progress: progress
                 )
@@ -89,24 +97,18 @@ package struct AdminDispatcher: Sendable {
         // notified.
         let owners = ready?.gateway.owners ?? []
         let value: JSONValue
-        let isCutOff =
-            switch rule.name {
-            case "user.lock", "user.unlock": ready?.localLocks.isIsolated == true
-            case "user.list", "user.show": ready?.gateway.reading.isUnreachable(.audit) == true
-            default: false
-            }
         // A remote command cannot get this far without a quorum.
-        if rule.audit == .repair || isCutOff, request.remoteUser == nil {
+        if rule.audit == .repair || auditPartition == nil, request.remoteUser == nil {
             guard let links = view.withLock({ $0 })?.links else { throw notReady }
             // The spool stores no names.
-            if isCutOff, let user = auditEvent.subject.flatMap({ UserID($0.raw) }),
+            if auditPartition == nil, let user = auditEvent.subject.flatMap({ UserID($0.raw) }),
                 let keyID = try? ready?.gateway.reading.keyID(of: user)
             {
                 auditEvent.details.append(AuditDetail("subject_key_id", String(keyID)))
             }
-            value = try links.auditSpool.recording(auditEvent, work)
+            value = try links.auditSpool.recording(auditEvent, isRead: rule.audit == .read, work)
         } else {
-            guard let ready else { throw notReady }
+            guard let ready, let auditPartition else { throw notReady }
             var command: CommandApproval?
             if !permit.needsApproval, ready.needsApproval(request, rule) {
                 let wanted = try ready.approval(for: request, rule, auditEvent)
@@ -115,7 +117,8 @@ package struct AdminDispatcher: Sendable {
             let isRequest = permit.needsApproval || command != nil
             if isRequest { auditEvent.action = "approval.request" }
             let isAtomic = isRequest || rule.audit == .atomicWrite
-            value = try ready.audited(auditEvent, isAtomic: isAtomic) { () throws(AdminFailure) in
+            value = try ready.audited(auditEvent, isAtomic: isAtomic, in: auditPartition) {
+                () throws(AdminFailure) in
                 if isRequest {
                     return JSONValue(encoding: try ready.requestApproval(request, rule, command))
                 }

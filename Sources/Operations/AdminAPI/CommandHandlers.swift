@@ -58,8 +58,8 @@ package struct CommandHandlers: Sendable {
         add(\.userRecoverMFA) {
             .completed(try $0.server.resetLink(.secondFactor, $1, by: $0.caller))
         }
-        add(\.userLock) { try $0.server.lock($1, true, by: $0.caller) }
-        add(\.userUnlock) { try $0.server.lock($1, false, by: $0.caller) }
+        add(\.userLock) { try $0.server.lock($1, true, isLocal: $0.isIsolated) }
+        add(\.userUnlock) { try $0.server.lock($1, false, isLocal: $0.isIsolated) }
         add(\.userLink) { .completed(try $0.server.link($1, true, by: $0.caller)) }
         add(\.userUnlink) { try $0.server.link($1, false, by: $0.caller) }
         add(\.userSuspend) { try $0.server.suspend($1, true) }
@@ -261,6 +261,8 @@ package struct CommandContext {
     let caller: AdminCaller
     /// The role with which the caller acts. It is `owner` on the local socket.
     let role: Role
+    /// Whether the command runs on a node that reaches no quorum, and is audited on that node.
+    let isIsolated: Bool
     let outputFile: Int32?
     let progress: (JSONValue) -> Void
 

@@ -14,7 +14,7 @@ from harness.ldap_server import ADA, BOB, LDAPServer
 from harness.lemonldap import Lemonldap
 from harness.matrix import Client
 from harness.media import download, upload
-from harness.node import free_port
+from harness.node import NotReady, free_port
 from harness.oauth import App, device_of
 from harness.providers import PAGES, provider_settings, visit_provider
 from harness.refusals import is_locked, refusal
@@ -62,10 +62,14 @@ def test_region_serves_its_accounts_and_queues_locks_during_a_cut(context):
     cluster, europe, asia = start_regions(context)
     anna, mei = Client.register(europe[0].port, "anna"), Client.register(asia[0].port, "mei")
     room = anna.clone(asia[0].port).create_room(preset="public_chat", room_alias_name="office")
+    europe[0].cli("group", "create", "sales")
+    europe[0].cli("group", "add", "sales", "mei")
     cut(cluster)
 
     assert mei.post(f"{CLIENT}/join/%23office:{mei.user.partition(':')[2]}", {})["room_id"] == room
     assert {user["user_id"] for user in cli_json(asia[0], "user", "list")["users"]} == {anna.user, mei.user}
+    assert mei.user in asia[0].cli("user", "list", "--group", "sales").stdout
+    assert not (asia[0].data / "unrecorded").exists()
     assert room in europe[0].cli("room", "list").stdout
     for node in europe[1], asia[1]:
         eventually(lambda: node.cli("cluster", "can-stop", check=False).returncode == 0, "a node may restart")
@@ -83,6 +87,7 @@ def test_region_serves_its_accounts_and_queues_locks_during_a_cut(context):
     wait_locked(anna, europe)
     wait_locked(mei, asia)
     line(europe[0], "login", device=phone.device)
+    line(europe[0], "user.show", subject=anna.user)
 
 
 def test_sessions_and_account_data_need_no_other_region(context):
@@ -229,7 +234,13 @@ def test_root_locks_a_user_on_a_node_without_a_quorum(context, ending):
         return
     if ending == "restart":
         node.kill()
+        locks = (node.data / "locks").read_bytes()
+        (node.data / "locks").unlink()
         cluster.heal()
+        with pytest.raises(NotReady):
+            node.start()
+        assert "E-NODE-TAMPERED" in node.log_text()
+        (node.data / "locks").write_bytes(locks)
         node.start()
     else:
         cluster.heal()
@@ -269,8 +280,14 @@ def test_ldap_and_oidc_users_log_in_during_a_cut_and_providers_queue_revocations
 
     directory.set_active("ada", False)
     eventually(lambda: cli_json(europe[0], "user", "show", "ada").get("lock_pending"), "the lock is queued", 90, interval=1)
-    form = urlencode({"logout_token": provider.logout_token("dwho", "1")}).encode()
-    assert Client(europe[0].port).connection.request("POST", f"{PAGES}/logout/company", form).status == 200
+
+    def log_out(node, subject):
+        form = urlencode({"logout_token": provider.logout_token(subject, subject)}).encode()
+        return Client(node.port).connection.request("POST", f"{PAGES}/logout/company", form).status
+
+    assert log_out(europe[0], "dwho") == 200
+    # Only the home region knows whether an identity has been linked since the cut.
+    assert (log_out(europe[0], "rtyler"), log_out(asia[0], "rtyler")) == (200, 503)
     cluster.heal()
     wait_locked(ada, asia)
     eventually(lambda: status_of(asia[1], f"{CLIENT}/account/whoami", phone) == 401, "the logout arrives")

@@ -130,9 +130,11 @@ package struct GroupView: Sendable {
 
 extension ReadService {
     /// Returns a view that contains all acknowledged changes of groups and of reachable accounts.
-    package func latestGroups() async throws -> GroupView {
-        _ = try await latest(in: PartitionID.control)
-        return GroupView(view: try await latestOfAccounts())
+    ///
+    /// - Parameter consistency: By default, the control partition is read linearizably.
+    package func latestGroups(_ consistency: ReadConsistency? = nil) async throws -> GroupView {
+        _ = try await latest(in: [.control], consistency ?? .linearizable)
+        return GroupView(view: try await latestOfAccounts(consistency))
     }
 
     /// Returns a view in which only the control partition is current.

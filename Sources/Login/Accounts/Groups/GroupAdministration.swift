@@ -36,12 +36,12 @@ package struct GroupAdministration: Sendable {
 
     /// Returns the names of a user's groups, including the built-in one.
     package func groupNames(of user: UserID) async throws -> [String] {
-        try await displayedGroups().groups(of: user).map(\.name)
+        try await gateway.reading.latestGroups(.confirmedIfReachable).groups(of: user).map(\.name)
     }
 
     /// Returns the names of every user's groups, without the built-in one.
     package func groupNamesByUser() async throws -> [UserID: [String]] {
-        let view = try await displayedGroups()
+        let view = try await gateway.reading.latestGroups(.confirmedIfReachable)
         var names: [UserID: [String]] = [:]
         for group in try view.groups() where group.source != .builtIn {
             for user in try view.members(of: group) { names[user, default: []].append(group.name) }
@@ -49,15 +49,9 @@ package struct GroupAdministration: Sendable {
         return names
     }
 
-    /// Returns the latest groups, or the last known ones in a region that is cut off.
-    private func displayedGroups() async throws -> GroupView {
-        if gateway.reading.isUnreachable(.control) { return gateway.reading.localGroups() }
-        return try await gateway.reading.latestGroups()
-    }
-
     /// Returns the members of a group in order, or throws `M_NOT_FOUND`.
     package func members(ofGroup name: String) async throws -> [UserID] {
-        let view = try await gateway.reading.latestGroups()
+        let view = try await gateway.reading.latestGroups(.confirmedIfReachable)
         return try view.members(of: view.group(named: name))
     }
 

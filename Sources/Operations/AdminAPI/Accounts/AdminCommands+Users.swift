@@ -292,13 +292,13 @@ extension AdminCommands {
         return AccountRecoveryResponse(userID: user, password: password)
     }
 
+    /// - Parameter isLocal: Whether the change applies to this node alone.
     func lock(
         _ request: NameRequest,
         _ isLocked: Bool,
-        by caller: AdminCaller
+        isLocal: Bool
     ) throws(AdminFailure) -> UserLockResponse {
         let name = request.name
-        let isLocal = caller.remoteUser == nil && localLocks.isIsolated
         if isLocal || !isLocked {
             do { try localLocks.setLocked(isLocked, for: accounts.userID(name)) } catch {
                 throw failure(for: error)

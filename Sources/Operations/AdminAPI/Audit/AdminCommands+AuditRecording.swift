@@ -7,38 +7,48 @@ import Homeserver
 import MatrixModel
 import NodeStorage
 import Primitives
+import Queries
 
 /// Records admin commands, their outcomes and refused attempts in the audit log.
 extension AdminCommands {
+    /// Returns the audit partition, or the partition that queues its entries in a region that is
+    /// cut off. Returns nil if this node of a multi-region cluster reaches no quorum.
+    func reachableAuditPartition() throws(AdminFailure) -> PartitionID? {
+        try waiting { [gateway] in await gateway.reading.probeQuorums() }
+        return localLocks.isIsolated ? nil : gateway.commands.auditQueue ?? .audit
+    }
+
     /// Runs an action with auditing. The action does not run if its audit entry cannot be written.
     ///
     /// - Parameter isAtomic: Whether the action consists only of replicated commands, which carry
     ///   their audit entries. Any other action gets one audit entry before it starts and another
     ///   with its outcome.
+    /// - Parameter partition: The partition that stores or queues those separate entries.
     func audited(
         _ event: AuditEvent,
         isAtomic: Bool,
+        in partition: PartitionID = .audit,
         _ body: () throws(AdminFailure) -> JSONValue
     ) throws(AdminFailure) -> JSONValue {
         let recordsStart = !isAtomic
-        if recordsStart { try record(event.with(.begun)) }
+        if recordsStart { try record(event.with(.begun), in: partition) }
         let result = AuditScope.recording(event) { Result(catching: body) }
         switch result {
-        case .success: if recordsStart { recordOutcome(event) }
+        case .success: if recordsStart { recordOutcome(event, in: partition) }
         case .failure(let failure):
             let failed = event.with(
                 failure.isDenial ? .refused : .failed,
                 [AuditDetail("code", failure.code)]
             )
-            if recordsStart { recordOutcome(failed) } else { recordAttempt(failed) }
+            if recordsStart { recordOutcome(failed, in: partition) } else { recordAttempt(failed) }
         }
         return try result.get()
     }
 
     func recordRefusal(of event: AuditEvent) { recordAttempt(event.with(.refused)) }
 
-    private func record(_ event: AuditEvent) throws(AdminFailure) {
-        try waiting { [gateway] in try await gateway.record(event) }
+    private func record(_ event: AuditEvent, in partition: PartitionID) throws(AdminFailure) {
+        try waiting { [gateway] in try await gateway.commands.record([event], in: partition) }
     }
 
     /// Records an attempt that had no effect. The entry is skipped without a quorum, so that the
@@ -48,11 +58,11 @@ extension AdminCommands {
         var event = event
         event.details.removeAll(where: \.isContinuation)
         event.personal.removeAll(where: \.isContinuation)
-        if !health.lacksQuorum { try? record(event) }
+        if !health.lacksQuorum { try? record(event, in: .audit) }
     }
 
     /// Records the outcome of an action, or spools it on disk if the audit log cannot be written.
-    private func recordOutcome(_ event: AuditEvent) {
-        do { try record(event) } catch { try? files.auditSpool.add(event) }
+    private func recordOutcome(_ event: AuditEvent, in partition: PartitionID) {
+        do { try record(event, in: partition) } catch { try? files.auditSpool.add(event) }
     }
 }

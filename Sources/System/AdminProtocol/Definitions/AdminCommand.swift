@@ -16,6 +16,7 @@ package struct AdminCommand<Request: Codable, Response: Codable>: Sendable, Rule
         concealed: [String] = [],
         opens: CommandRule.OpenedAccount? = nil,
         variant: CommandRule.Variant? = nil,
+        worksDuringCut: Bool = false,
         uploadBytesMax: Int? = nil
     ) {
         precondition(variant == nil || auditing.label != nil, "A variant needs a label.")
@@ -30,6 +31,7 @@ package struct AdminCommand<Request: Codable, Response: Codable>: Sendable, Rule
             effect: effect,
             opens: opens,
             variant: variant,
+            worksDuringCut: worksDuringCut,
             uploadBytesMax: uploadBytesMax
         )
     }

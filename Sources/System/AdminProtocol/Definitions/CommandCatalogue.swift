@@ -20,13 +20,13 @@ package struct CommandCatalogue: Sendable {
         "rollout.status", .readUsers, .unaudited, effect: .readOnly)
 
     package let userList = AdminCommand<UserListRequest, UserListResponse>(
-        "user.list", .readUsers, .read(Text("List users")), effect: .readOnly)
+        "user.list", .readUsers, .read(Text("List users")), effect: .readOnly, worksDuringCut: true)
     package let userShow = AdminCommand<NameRequest, UserResponse>(
         "user.show", .readUsers, .read(Text("View user")), effect: .readOnly,
-        about: [.user("name")])
+        about: [.user("name")], worksDuringCut: true)
     package let userUnlock = AdminCommand<NameRequest, UserLockResponse>(
         "user.unlock", .supportUsers, .atomicWrite(Text("Unlock account")), effect: .nonDestructive,
-        about: [.user("name")])
+        about: [.user("name")], worksDuringCut: true)
     package let userLogout = AdminCommand<UserLogoutRequest, UserLogoutResponse>(
         "user.logout", .supportUsers, .atomicWrite(Text("Sign out user")), effect: .nonDestructive,
         about: [.user("name")], audited: ["device"])
@@ -73,7 +73,7 @@ package struct CommandCatalogue: Sendable {
         about: [.user("name")], audited: ["provider", "subject"])
     package let userLock = AdminCommand<NameRequest, UserLockResponse>(
         "user.lock", .manageUsers, .atomicWrite(Text("Lock account")), effect: .nonDestructive,
-        about: [.user("name")])
+        about: [.user("name")], worksDuringCut: true)
     package let userSuspend = AdminCommand<NameRequest, UserSuspensionResponse>(
         "user.suspend", .manageUsers, .atomicWrite(Text("Suspend account")),
         effect: .nonDestructive, about: [.user("name")])

@@ -96,6 +96,9 @@ package struct CommandRule: Sendable {
     let effect: Effect
     package let opens: OpenedAccount?
     package let variant: Variant?
+    /// Whether root can run the command on a node that is cut off from the home region. Its audit
+    /// entries then wait in the region's queue, or on disk if the node reaches no quorum.
+    package let worksDuringCut: Bool
     /// The size limit of a remote request that contains a file, or nil if the command takes none.
     package let uploadBytesMax: Int?
 
