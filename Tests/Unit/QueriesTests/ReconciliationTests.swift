@@ -178,7 +178,8 @@ struct ReconciliationTests {
         arguments: [
             ("", ["ban"], "ban"), ("invite", ["ban"], "ban"), ("invite", ["leave"], "leave"),
             ("leave", ["invite", "ban"], "ban"), ("ban", ["leave"], "ban"),
-            ("leave", ["ban", "leave", "invite"], "leave"),
+            ("leave", ["ban", "leave", "invite"], "leave"), ("join", ["leave", "invite"], "leave"),
+            ("invite", ["join"], "invite"),
         ]
     )
     func lostForwardedEvent(surviving: String, lost: [String], expected: String) throws {

@@ -257,8 +257,7 @@ package struct ReconciliationPlan {
         if let own, !isSame, try rows.location(of: own.eventID) == nil { lost = own.membership }
         let isIn = current != "leave" && current != "ban"
         let isGone = try departed.contains(user) || home.account(user)?.isDeactivated == true
-        // A member can be invited or knock only after leaving.
-        let hasLeft = lost.map { $0 == "leave" || $0 == "ban" || current == "join" && $0 != "join" }
+        let hasLeft = lost.map { Self.hasLeft(current, before: $0) }
         if isIn ? isGone || hasLeft == true : lost != nil {
             let isBan = current == "ban" || lost == "ban"
             return .exclude(user, from: id, isBan: isBan, replacing: state.event.eventID)
@@ -284,16 +283,23 @@ package struct ReconciliationPlan {
             let (user, id, isBan) = (change.userID, change.roomID, change.membership == "ban")
             let rows = source.reader(map.partition(of: id))
             let own = try source.reader(source.directory.partition(of: user)).membership(user, id)
-            guard isBan || change.membership == "leave", own?.position.raw ?? 0 < change.position,
-                let room = try recoveredRoom(id),
+            guard own?.position.raw ?? 0 < change.position, let room = try recoveredRoom(id),
                 try rows.location(of: change.eventID) == nil
             else { continue }
             let state = try rows.state("m.room.member", ByteString(user), in: room)
             let current = state.map { membershipValue($0.event) } ?? "leave"
-            guard current != "ban", isBan || current != "leave" else { continue }
+            guard current != "ban", isBan || current != "leave",
+                Self.hasLeft(current, before: change.membership)
+            else { continue }
             let replaced = state?.event.eventID
             add(.exclude(user, from: id, isBan: isBan, replacing: replaced), in: rows.partition)
         }
+    }
+
+    /// Returns whether a lost membership shows that the user has left the room. A member can be
+    /// invited or knock only after leaving.
+    private static func hasLeft(_ surviving: String, before lost: String) -> Bool {
+        lost == "leave" || lost == "ban" || surviving == "join" && lost != "join"
     }
 
     /// Repairs the memberships and aliases of which their rooms have no record.
