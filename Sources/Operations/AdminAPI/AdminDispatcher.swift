@@ -100,11 +100,8 @@ package struct AdminDispatcher: Sendable {
         // A remote command cannot get this far without a quorum.
         if rule.audit == .repair || auditPartition == nil, request.remoteUser == nil {
             guard let links = view.withLock({ $0 })?.links else { throw notReady }
-            // The spool stores no names.
-            if auditPartition == nil, let user = auditEvent.subject.flatMap({ UserID($0.raw) }),
-                let keyID = try? ready?.gateway.reading.keyID(of: user)
-            {
-                auditEvent.details.append(AuditDetail("subject_key_id", String(keyID)))
+            if let ready, auditPartition == nil {
+                auditEvent = ready.identifyingSubject(of: auditEvent)
             }
             value = try links.auditSpool.recording(auditEvent, isRead: rule.audit == .read, work)
         } else {

@@ -126,6 +126,8 @@ def test_sessions_and_account_data_need_no_other_region(context):
     assert refusal(Client.login, ports[0], "anna").status == 503
     assert refusal(upload, anna.clone(ports[0]), b"a file").status == 503
     assert asia[0].cli("role", "assign", "mei", "owner", check=False).returncode != 0
+    assert mei.user in asia[0].cli("user", "list", "--search", "mei@corp.example").stdout
+    assert asia[0].cli("user", "unlock", "anna", check=False).returncode != 0
     work("BEFORE")
     asia[0].cli("user", "lock", "anna")
 
@@ -145,7 +147,8 @@ def test_sessions_and_account_data_need_no_other_region(context):
     wait_locked(anna, asia, False)
 
     cluster.heal()
-    line(europe[0], "user.unlock", subject=anna.user)
+    line(europe[0], "user.unlock", subject=anna.user, outcome="succeeded")
+    line(europe[0], "user.unlock", subject=anna.user, outcome="failed")
     assert [len(lines(europe[0], "login", device=device)) for device in ("BEFORE", "AFTER")] == [1, 1]
     assert len(lines(europe[0], "login", actor=moderator.user, method="web", mfa="true")) == 2
     line(europe[0], "login", subject=mei.user, outcome="failed", count="1")
@@ -155,6 +158,25 @@ def test_sessions_and_account_data_need_no_other_region(context):
     cluster.network.set_conditions(400)
     attempts = [work(f"LINKED{number}") for number in range(3)]
     assert max(map(min, zip(*attempts))) < 0.4, attempts
+
+
+def test_a_script_that_polls_during_a_cut_prevents_no_lock(context):
+    cluster, europe, asia = start_regions(context)
+    anna = Client.register(europe[0].port, "anna")
+    cut(cluster)
+    count = 0
+    while (shown := asia[0].cli("user", "show", "anna", check=False)).returncode == 0:
+        count += 1
+        assert count < 5_000
+    assert count >= 1_000 and "E-AUDIT-UNAVAILABLE" in shown.stderr, (count, shown.stderr)
+    assert cli_json(asia[0], "user", "lock", "anna")["lock_pending"]
+    wait_locked(anna, asia)
+
+    cluster.heal()
+    wait_locked(anna, europe)
+    eventually(
+        lambda: len(lines(europe[0], "user.show", outcome="succeeded")) == count, "every read is audited", 90, interval=2
+    )
 
 
 def test_autonomy_ends_and_a_restart_does_not_renew_it(context):

@@ -23,7 +23,9 @@ package struct EmailDirectory: Sendable {
         of address: EmailAddress,
         _ consistency: ReadConsistency = .linearizable
     ) async throws -> UserID? {
-        guard let user = try await entry(address, consistency), try await has(user, address) else {
+        guard let user = try await entry(address, consistency),
+            try await has(user, address, consistency)
+        else {
             return nil
         }
         return user
@@ -111,8 +113,12 @@ package struct EmailDirectory: Sendable {
         try? await setEntry(address, from: account.userID, to: nil)
     }
 
-    private func has(_ user: UserID, _ address: EmailAddress) async throws -> Bool {
-        try await gateway.account(user)?.email() == address.raw
+    private func has(
+        _ user: UserID,
+        _ address: EmailAddress,
+        _ consistency: ReadConsistency = .linearizable
+    ) async throws -> Bool {
+        try await gateway.account(user, consistency)?.email() == address.raw
     }
 
     private func perform(_ action: Command.Action, for user: UserID) async throws {

@@ -34,7 +34,10 @@ extension AdminCommands {
             }
             let query = SearchQuery(paging.search)
             if let address = EmailAddress(paging.search) {
-                let owner = try await EmailDirectory(accountService).owner(of: address)
+                let owner = try await EmailDirectory(accountService).owner(
+                    of: address,
+                    .confirmedIfReachable
+                )
                 found = found.filter { $0.userID == owner }
             } else if !query.isEmpty {
                 // All user IDs have the same server name, so only a complete ID is compared with it.

@@ -40,25 +40,45 @@ extension AdminCommands {
                 failure.isDenial ? .refused : .failed,
                 [AuditDetail("code", failure.code)]
             )
-            if recordsStart { recordOutcome(failed, in: partition) } else { recordAttempt(failed) }
+            if recordsStart {
+                recordOutcome(failed, in: partition)
+            } else {
+                recordAttempt(failed, in: partition)
+            }
         }
         return try result.get()
     }
 
-    func recordRefusal(of event: AuditEvent) { recordAttempt(event.with(.refused)) }
+    func recordRefusal(of event: AuditEvent) { recordAttempt(event.with(.refused), in: .audit) }
 
     private func record(_ event: AuditEvent, in partition: PartitionID) throws(AdminFailure) {
-        try waiting { [gateway] in try await gateway.commands.record([event], in: partition) }
+        do {
+            try waiting { [gateway] in try await gateway.commands.record([event], in: partition) }
+        } catch {
+            guard partition != .audit else { throw error }
+            // Root has used up its share of the region's queue.
+            try files.auditSpool.add(identifyingSubject(of: event), isRead: true)
+        }
+    }
+
+    /// Adds the ID of the subject's key to an event for the audit spool, which stores no names.
+    func identifyingSubject(of event: AuditEvent) -> AuditEvent {
+        guard let user = event.subject.flatMap({ UserID($0.raw) }),
+            let keyID = try? gateway.reading.keyID(of: user)
+        else { return event }
+        var event = event
+        event.details.append(AuditDetail("subject_key_id", String(keyID)))
+        return event
     }
 
     /// Records an attempt that had no effect. The entry is skipped without a quorum, so that the
     /// caller does not wait for one a second time.
-    private func recordAttempt(_ event: AuditEvent) {
+    private func recordAttempt(_ event: AuditEvent, in partition: PartitionID) {
         // A caller without permission must not be able to add many entries with one request.
         var event = event
         event.details.removeAll(where: \.isContinuation)
         event.personal.removeAll(where: \.isContinuation)
-        if !health.lacksQuorum { try? record(event, in: .audit) }
+        if partition != .audit || !health.lacksQuorum { try? record(event, in: partition) }
     }
 
     /// Records the outcome of an action, or spools it on disk if the audit log cannot be written.
