@@ -161,6 +161,9 @@ package struct SimulationOptions: Sendable {
         guard let plan = regions.map({ RecoveryScenario($0, &random) }) else { return }
         recovery = plan
         if plan.rebuilds { regions?.addSpares(in: plan.region) }
+        // The new nodes must catch up under load, while snapshots are replaced every few seconds. The
+        // log must outlast a transfer, and a transfer must have a fair chance to lose no chunk.
+        if plan.repeats { (snapshots.truncationWaitSeconds, snapshots.chunkBytes) = (10, 65_536) }
         partitions = plan.region < 2 ? 4 : 6
         // The loss of the region is the only loss of data, and no outage moves a vote into it.
         faults.kinds = [
