@@ -57,6 +57,7 @@ extension Simulation {
         let node = nodes[number]
         settleDiscard(at: node)
         try node.crash(keeping: kept)
+        recovery.halted.insert(number)
         try checkHardStates(of: node)
         try checkSnapshots(on: node)
         // Sometimes the machine is still reachable and refuses connections, so peers learn of the

@@ -6,6 +6,7 @@ import Primitives
 import Projections
 import Queries
 import Raft
+import Sync
 
 /// One node's attempt to execute a `ReconciliationPlan`.
 struct ReconciliationAttempt {
@@ -91,7 +92,7 @@ extension Simulation {
 
     /// Lets one of four users without an account join or leave a room, or invites the user.
     func changeVisitor() {
-        guard recovery.stage != .settling else { return }
+        guard recovery.stage != .settling, !isRecoveryOverdue else { return }
         let user = UserID(trusted: "@visitor\(recovery.random.below(4) as Int):sim.example")
         changeMembership(of: user, at: recovery.random.one(of: present))
     }
@@ -109,16 +110,27 @@ extension Simulation {
 
     // MARK: Checks
 
-    /// Checks that a client was reset only after it had synced with a lost node, and at most once
-    /// for each restart.
+    /// Checks that a client was reset at most once for each restart. The client must have synced
+    /// with a lost node, or have read an entry whose commit a survivor then forgot.
     func checkResets(of user: UserID, _ client: SimulatedSyncClient) throws(Violation) {
-        guard client.resetCount > 0 else { return }
-        report.tokenResets += client.resetCount
+        let count = client.resetTokens.count
+        guard count > 0 else { return }
+        report.tokenResets += count
         let restarts = references.flatMap(\.entries).count { $0.restart != nil }
-        guard client.resetCount > restarts || client.servers.isSubset(of: present) else { return }
+        func coversForgottenCommit(_ text: String) -> Bool {
+            guard let token = StreamToken(text) else { return false }
+            return recovery.forgottenCommits.contains { node, id, indexes in
+                client.servers.contains(node)
+                    && indexes.contains(token.lastIndex(in: id, account: partition(of: user)))
+            }
+        }
+        let isJustified =
+            !client.servers.isSubset(of: present)
+            || client.resetTokens.allSatisfy(coversForgottenCommit)
+        guard count > restarts || !isJustified else { return }
         throw Violation(
             "clients of surviving nodes get no initial sync",
-            "\(user) was reset \(client.resetCount) times after \(restarts) restarts"
+            "\(user) was reset \(count) times after \(restarts) restarts"
         )
     }
 

@@ -42,6 +42,12 @@ extension Simulation {
         events.add(.regionRecovery, at: now + Span.milliseconds(100))
     }
 
+    /// Whether the recovery has used half of its time. The workloads that wait for no response then
+    /// pause, because they can saturate a distant link that reorders appends of one entry each.
+    var isRecoveryOverdue: Bool {
+        recovery.stage == .recovering && now - recovery.since >= Span.seconds(60)
+    }
+
     /// Returns whether a machine has left the cluster's history. Its process may still run.
     func isAbandoned(_ node: SimulatedNode) -> Bool {
         options.recovery != nil && node.state == .decommissioned

@@ -65,6 +65,7 @@ extension Simulation {
         guard !isHealed else { return }
         let pause = accounts.random.within(Span.milliseconds(1)...Span.milliseconds(200))
         events.add(.accounts, at: now + pause)
+        guard !isRecoveryOverdue else { return }
         let serial = now / Span.seconds(2) + accounts.random.within(0...1)
         let (user, capitalized) = (
             UserID(trusted: "@racer\(serial):sim.example"),

@@ -114,6 +114,11 @@ extension Simulation {
         var inOrder: [(index: LogIndex, one: AcknowledgedCommand)] = []
         for one in population.acknowledged where one.partition == partition {
             guard let recorded = results[one.command] else {
+                // The join of a member is not written to the log.
+                let isRepeated = recovery.abandonedJoins.contains {
+                    ($0.client, $0.goal) == (one.client, one.goal) && results[$0.command] != nil
+                }
+                if isRepeated { continue }
                 throw Violation(
                     "acknowledged writes are never lost",
                     "\(one.goal) was acknowledged, but is not in the log of \(partition)"

@@ -94,6 +94,12 @@ extension Simulation {
             "the survivors have \(end) of \(histories[slot].lastCommitted) entries of \(partition)"
         )
         recovery.restarted.insert(partition)
+        let cut = recovery.row?.group(partition)?.commits.last ?? end
+        for number in recovery.halted.sorted() where present.contains(number) {
+            guard let applied = recovery.applied[.init(node: number, slot: slot)], applied > cut
+            else { continue }
+            recovery.forgottenCommits.append((number, partition, cut.next...applied))
+        }
         histories[slot].beginRestart(after: end, survivors: present)
         try references[slot].truncate(after: end)
         localReads.forgetWrites(in: slot, after: end)
@@ -124,7 +130,12 @@ extension Simulation {
                     population.clients[other].isSignedOut
                 default: false
                 }
-            guard isObsolete else { continue }
+            guard isObsolete, let operation = client.operation else { continue }
+            if case .join = operation.goal {
+                recovery.abandonedJoins.append(
+                    (client.number, operation.goal, operation.command.id)
+                )
+            }
             population.clients[client.number].operation = nil
             events.add(.client(client.number), at: now)
         }

@@ -36,8 +36,8 @@ struct SimulatedSyncClient {
     private(set) var typists: [RoomID: [UserID]] = [:]
     /// The nodes that the client has polled.
     private(set) var servers: Set<Int> = []
-    /// The number of initial syncs that the client received in spite of its token.
-    private(set) var resetCount = 0
+    /// The tokens in spite of which the client received an initial sync.
+    private(set) var resetTokens: [String] = []
 
     init(node: Int) { self.node = node }
 
@@ -63,7 +63,7 @@ struct SimulatedSyncClient {
         let items = response["account_data"]?["events"]?.elements
         let isFirst =
             since == nil || items?.contains { $0["type"]?.string == "m.push_rules" } == true
-        if isFirst, since != nil { (rooms, typists, resetCount) = ([:], [:], resetCount + 1) }
+        if isFirst, let since { (rooms, typists, resetTokens) = ([:], [:], resetTokens + [since]) }
         for room in response["rooms"]?["leave"]?.members.map({ RoomID(trusted: $0.key) }) ?? [] {
             (rooms[room], typists[room]) = (nil, nil)
         }

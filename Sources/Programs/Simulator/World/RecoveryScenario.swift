@@ -80,6 +80,12 @@ struct RecoveryHistory {
     var restarted: Set<PartitionID> = []
     /// The highest index that each replica has ever applied.
     var applied: [LocalReadHistory.Replica: LogIndex] = [:]
+    /// The joins that clients gave up at a restart, and that may be committed nevertheless.
+    var abandonedJoins: [(client: Int, goal: Client.Goal, command: CommandID)] = []
+    /// The machines whose process has ended at least once.
+    var halted: Set<Int> = []
+    /// The entries beyond a cut that a survivor had applied before it forgot their commit in a crash.
+    var forgottenCommits: [(node: Int, partition: PartitionID, indexes: ClosedRange<LogIndex>)] = []
     /// The nodes that each survivor has confirmed that it rejects.
     var fences: [NodeID: [NodeID]] = [:]
     /// The room or user to which each key was given, even by a lost entry.
