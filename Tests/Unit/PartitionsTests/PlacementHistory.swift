@@ -149,6 +149,9 @@ struct PlacementHistory {
             let before = group.members
             group.members = try before.applying(change)
             try #require([1, 3, 5].contains(group.members.voters.count), "seed \(seed)")
+            if index == 0, before.voters.count >= 3, group.members.voters.count < 3 {
+                try #require(nodes.values.count { !$0.isDraining } < 3, "seed \(seed)")
+            }
             let grows = group.members.voters.count > before.voters.count
             for newVoter in group.members.voters where grows && !before.isVoter(newVoter) {
                 try #require(hasMajority(group, without: newVoter), "seed \(seed)")

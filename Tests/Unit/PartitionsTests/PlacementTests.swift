@@ -137,6 +137,10 @@ struct PlacementTests {
             step: change((.addLearner, 2), (.remove, 3))
         ),
         Case(voters: [1], learners: [2], nodes: "1", chosen: [1], step: change((.remove, 2))),
+        // The group waits for a replacement that is not ready, and does not shrink to one voter.
+        Case(voters: [1, 2, 3], learners: [4], nodes: "1 2 4…", chosen: [1, 2, 4]),
+        Case(voters: [1, 2, 3], learners: [4], nodes: "1 2 4?", chosen: [1, 2, 4]),
+        Case(voters: [1, 2, 3], learners: [4], nodes: "1 2 4-", chosen: [1, 2, 4]),
         // A node that lost its disk returns as a new replica, which replaces the old one.
         Case(
             voters: [1, 2, 3],

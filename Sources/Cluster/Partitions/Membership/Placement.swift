@@ -98,17 +98,17 @@ package struct Placement: Sendable {
     ///
     /// A node that is draining or down loses its vote when another node can replace it, or when
     /// three other voters remain. Having fewer than three copies of acknowledged writes is worse
-    /// than having an absent voter.
+    /// than having an absent voter. For the same reason, a removed node keeps its place until its
+    /// replacement is ready, unless no node is left to replace it.
     package func chosenVoters() -> [NodeID] {
         let holders = nodes.filter { node in members.voters.contains { $0.node == node.id } }
-        let others = nodes.filter { node in
-            !holders.contains(node) && !node.isDraining && node.presence == .present
-        }
+        let spares = nodes.filter { !holders.contains($0) && !$0.isDraining }
+        let others = spares.filter { $0.presence == .present }
         let staying = holders.filter(\.isUsable)
         let leaving = holders.filter { !$0.isUsable }
         let ready = others.filter { isReady($0.replica) }
         var count = Self.voterCount(of: staying.count + ready.count)
-        let present = Self.voterCount(of: holders.count)
+        let present = Self.voterCount(of: min(members.voters.count, holders.count + spares.count))
         // A node that is still catching up will be able to vote, so there is no need to shrink and
         // grow again.
         let isHelpComing = staying.count + others.count >= present
@@ -121,7 +121,8 @@ package struct Placement: Sendable {
             + leaving.filter { $0.presence != .down }
             + leaving.filter { $0.presence == .down }
         let voters = votersUnderPolicy(among: candidates, expected: staying + others)
-        return (voters ?? Array(candidates.prefix(count))).map(\.id).sorted()
+        let awaited = spares.filter { !ready.contains($0) }
+        return (voters ?? Array((candidates + awaited).prefix(count))).map(\.id).sorted()
     }
 
     // MARK: Planning changes

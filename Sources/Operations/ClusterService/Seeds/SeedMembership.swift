@@ -116,8 +116,8 @@ package final class SeedMembership: Sendable {
             guard !seeds.contains(row) || addressesInUse.contains(address),
                 address.isEmpty || isLongDown(id)
             else { continue }
-            // Draining first replaces the vote in one step. An immediate removal could leave a
-            // single voter until the replacement has caught up.
+            // Draining first replaces the vote in one step. After an immediate removal, the node
+            // could not return to vote while the replacement catches up.
             guard row.state == .draining else {
                 return try blocking { [admission = view.admission] in
                     try await admission.retire(id, row, seeds)
