@@ -57,7 +57,8 @@ extension AdminCommands {
         } catch {
             guard partition != .audit else { throw error }
             // Root has used up its share of the region's queue.
-            try files.auditSpool.add(identifyingSubject(of: event), isRead: true)
+            let isRead = CommandRule.all[event.action]?.audit == .read
+            try files.auditSpool.add(identifyingSubject(of: event), isRead: isRead)
         }
     }
 
