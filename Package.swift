@@ -218,6 +218,7 @@ let package = Package(
         ),
 
         // MARK: Chat
+        effectful("Chat/MessageText", ["CCMark", "MatrixModel"]),
         effectful("Chat/RoomEvents", ["Configuration", "Homeserver"]),
         effectful(
             "Chat/Media",
@@ -236,7 +237,7 @@ let package = Package(
         ),
         effectful("Chat/Agents", ["GatewayCore"]),
         effectful("Chat/ClientAPI", ["Accounts"]),
-        effectful("Chat/Integrations", ["Accounts", "Agents", "CCMark"]),
+        effectful("Chat/Integrations", ["Accounts", "Agents", "MessageText"]),
 
         // MARK: Login
         effectful(

@@ -21,7 +21,7 @@ struct TypedValueTests {
         "Cluster/Partitions", "Chat/Queries",
         "Chat/Commands", "Chat/GatewayCore", "Chat/ClientAPI", "Chat/PushDelivery", "Chat/Agents",
         "Chat/Integrations", "Chat/RoomEvents", "Chat/DataRemoval", "Login/Accounts", "Login/WebUI",
-        "Login/Credentials",
+        "Login/Credentials", "Chat/MessageText",
     ]
 
     /// Returns whether a line breaks a rule. Comments and constant tables are exempt.

@@ -1,4 +1,4 @@
-import Integrations
+import MessageText
 import Testing
 
 @Suite("Markdown")

@@ -1,3 +1,4 @@
+import MessageText
 import Primitives
 
 /// A filter that removes images, mentions and new links from a model's answer.

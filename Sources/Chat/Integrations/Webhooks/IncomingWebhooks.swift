@@ -5,6 +5,7 @@ package import GatewayCore
 package import HTTPService
 import Homeserver
 import MatrixModel
+import MessageText
 import Primitives
 
 /// The endpoint `POST /_warbler/hooks/{secret}`, which posts a message in Slack's format to a room.

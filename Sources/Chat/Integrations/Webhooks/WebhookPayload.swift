@@ -1,6 +1,7 @@
 import Platform
 import HTTPService
 package import MatrixModel
+import MessageText
 import Primitives
 
 /// A lenient reader of the body of an incoming webhook.

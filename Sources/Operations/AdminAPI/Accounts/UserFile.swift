@@ -1,6 +1,7 @@
 package import Accounts
 package import AdminProtocol
 import Homeserver
+import Platform
 
 /// The rows of a CSV file for `user.import`, and the problems that have been found in them.
 package struct UserFile: Sendable {

@@ -1,6 +1,6 @@
 import Primitives
-import Integrations
 import MatrixModel
+import MessageText
 import Testing
 
 @Suite("Slack messages")

@@ -1,5 +1,6 @@
 import Integrations
 import MatrixModel
+import MessageText
 import Testing
 
 @Suite("Webhook payloads")

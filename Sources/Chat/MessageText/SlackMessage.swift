@@ -1,7 +1,7 @@
 package import MatrixModel
 import Primitives
 
-/// The payload of an incoming webhook in Slack's format, and its conversion to a Matrix message.
+/// A message in Slack's format, from a webhook or an export, and its conversion to a Matrix message.
 ///
 /// The server fetches no URL that a payload contains.
 ///
@@ -16,14 +16,21 @@ package struct SlackMessage {
     ]
 
     private let payload: JSONView
+    private let resolve: SlackText.MentionResolver?
 
-    package init(_ payload: JSONView) { self.payload = payload }
+    package init(_ payload: JSONView, resolve: SlackText.MentionResolver? = nil) {
+        self.payload = payload
+        self.resolve = resolve
+    }
 
     /// Returns the content of the `m.room.message` event.
     ///
     /// - Throws: `M_BAD_JSON` if the payload has nothing to show.
     package func content(allowsRoomMention: Bool) throws(MatrixError) -> JSONValue {
-        let text = try text()
+        let text = text()
+        guard !text.isEmpty else {
+            throw .badJSON("The message is empty. Send `text`, `blocks` or `attachments`.")
+        }
         // Removing markup can join runs of combining marks that were each within the limit.
         guard !CombiningMarks.exceedLimit(in: text.plain[...]) else {
             throw .badJSON("The message contains \(CombiningMarks.violation)")
@@ -40,7 +47,8 @@ package struct SlackMessage {
         return formatted.serialized().count <= Self.contentBytesMax ? formatted : content
     }
 
-    private func text() throws(MatrixError) -> SlackText {
+    /// Returns the whole message, which can be empty or too large for an event.
+    package func text() -> SlackText {
         var main = blocks(of: payload)
         // In Slack, `text` is only the fallback of a message that has blocks.
         if main.isEmpty {
@@ -50,9 +58,7 @@ package struct SlackMessage {
             )
         }
         let body = paragraphs([main] + list(payload[field: "attachments"]).map(attachment))
-        guard !body.isEmpty else {
-            throw .badJSON("The message is empty. Send `text`, `blocks` or `attachments`.")
-        }
+        guard !body.isEmpty else { return body }
         var label = plainText(payload[field: "username"])
         if !label.isEmpty { label.append(literal: ":".utf8) }
         return paragraphs([label.bold, body])
@@ -141,10 +147,12 @@ package struct SlackMessage {
         case "table": return lines(list(item[field: "rows"]).map { inline(list($0)) })
         case "rich_text_list":
             let isOrdered = item[field: "style"]?.string == "ordered"
+            let depth = Int(min(max(item[field: "indent"]?.integer ?? 0, 0), 8))
+            let indent = String(repeating: "\u{2003}", count: depth)
             let items = zip(((item[field: "offset"]?.integer ?? 0) + 1)..., children).map {
                 number,
                 child in
-                let marker = SlackText(literal: isOrdered ? "\(number)." : "•")
+                let marker = SlackText(literal: indent + (isOrdered ? "\(number)." : "•"))
                 return SlackText(joining: [marker, element(child)], separator: " ")
             }
             return lines(items)
@@ -173,15 +181,15 @@ package struct SlackMessage {
             case "emoji": MrkdwnParser.parse(":\(string(item[field: "name"])):", .emoji)
             case "broadcast": MrkdwnParser.parse("<!\(item[field: "range"]?.string ?? "channel")>")
             case "user", "usergroup":
-                SlackText(
-                    literal: "@" + string(item[field: "user_id"] ?? item[field: "usergroup_id"])
-                )
-            case "channel": SlackText(literal: "#" + string(item[field: "channel_id"]))
+                mention("@" + string(item[field: "user_id"] ?? item[field: "usergroup_id"]))
+            case "channel": mention("#" + string(item[field: "channel_id"]))
             default: label
             }
         return Self.richStyles.filter { item[field: "style"]?[field: $0.0]?.bool == true }
             .reduce(text) { $0.enclosed(in: $1.1) }
     }
+
+    private func mention(_ id: String) -> SlackText { resolve?(id) ?? SlackText(literal: id) }
 
     private func commonMark(_ source: String) -> SlackText {
         // CommonMark would hide a line such as "[db1]: FAILED", and the URL of an image.
@@ -206,7 +214,7 @@ package struct SlackMessage {
     }
 
     private func mrkdwn(_ value: JSONView?, hasStyles: Bool = true) -> SlackText {
-        MrkdwnParser.parse(string(value), hasStyles ? .all : [.emoji, .links])
+        MrkdwnParser.parse(string(value), hasStyles ? .all : [.emoji, .links], resolve: resolve)
     }
 
     private func plainText(_ value: JSONView?) -> SlackText {

@@ -1,7 +1,7 @@
 import Primitives
 
 /// The emoji for short names and for colours.
-enum Emoji {
+package enum Emoji {
     /// Many short names are Unicode character names. `aliases` lists the others.
     private static let byName: [ByteString: String] = {
         var table: [ByteString: String] = [:]
@@ -22,7 +22,7 @@ enum Emoji {
     private static let hues = [(18, "🔴"), (38, "🟠"), (70, "🟡"), (175, "🟢"), (255, "🔵"), (330, "🟣")]
 
     /// Returns the emoji that Slack or GitHub shows for `:name:`.
-    static func named(_ name: String) -> String? { byName[key(name)] }
+    package static func named(_ name: String) -> String? { byName[key(name)] }
 
     /// Returns the circle that is closest to a named or hexadecimal colour. Unlike coloured text, an
     /// emoji appears in every client and in notifications.

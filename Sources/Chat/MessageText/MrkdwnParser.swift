@@ -29,6 +29,7 @@ struct MrkdwnParser {
     private static let escapes = [("&amp;", "&"), ("&lt;", "<"), ("&gt;", ">")]
 
     private let markup: Markup
+    private let resolve: SlackText.MentionResolver?
     private var rest: Scalars
     private var text = SlackText()
     /// The previous character. Complete markup counts as a symbol.
@@ -37,12 +38,20 @@ struct MrkdwnParser {
     private var openers: [(delimiter: String, htmlOffset: Int, following: Scalars)] = []
     private var quotation: Quotation?
 
-    static func parse(_ source: String, _ markup: Markup = .all) -> SlackText {
-        parse(Array(source.unicodeScalars)[...], markup)
+    static func parse(
+        _ source: String,
+        _ markup: Markup = .all,
+        resolve: SlackText.MentionResolver? = nil
+    ) -> SlackText {
+        parse(Array(source.unicodeScalars)[...], markup, resolve: resolve)
     }
 
-    private static func parse(_ source: Scalars, _ markup: Markup) -> SlackText {
-        var parser = MrkdwnParser(markup: markup, rest: source)
+    private static func parse(
+        _ source: Scalars,
+        _ markup: Markup,
+        resolve: SlackText.MentionResolver? = nil
+    ) -> SlackText {
+        var parser = MrkdwnParser(markup: markup, resolve: resolve, rest: source)
         parser.beginLine()
         while let next = parser.rest.first {
             if !parser.readMarkup(startingWith: next) { parser.readLiteral(count: 1) }
@@ -212,6 +221,8 @@ struct MrkdwnParser {
             part.mentionsRoom = true
         } else if SlackText.isLinkable(name), !label.isEmpty || !target.contains(" ") {
             part = SlackText(link: name, label: label)
+        } else if let mention = resolve?(name) {
+            part = mention
         } else if let sigil = target.first, sigil.isOne(of: "@#"), target.count > 1,
             target.dropFirst().allSatisfy({ $0.isWordCharacter || $0.isOne(of: "._-") })
         {

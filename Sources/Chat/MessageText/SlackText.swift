@@ -1,12 +1,15 @@
 /// A piece of a message in two forms, both in UTF-8: plain text for `body`, and HTML for
 /// `formatted_body`.
-struct SlackText {
-    var plain: [UInt8] = []
-    var html: [UInt8] = []
-    /// Whether the text contains `<!channel>`, `<!here>` or `<!everyone>`.
-    var mentionsRoom = false
+package struct SlackText {
+    /// A function that returns the text for a Slack ID with its sigil, such as `@U123` or `#C123`.
+    package typealias MentionResolver = (String) -> SlackText?
 
-    var isEmpty: Bool { plain.allSatisfy(\.isSpace) }
+    package var plain: [UInt8] = []
+    package var html: [UInt8] = []
+    /// Whether the text contains `<!channel>`, `<!here>` or `<!everyone>`.
+    package var mentionsRoom = false
+
+    package var isEmpty: Bool { plain.allSatisfy(\.isSpace) }
     var bold: SlackText { enclosed(in: "strong") }
 
     /// Returns whether a URL is safe as the target of a link.
@@ -49,7 +52,14 @@ struct SlackText {
 }
 
 extension SlackText {
-    init(literal text: String) { append(literal: text.utf8) }
+    /// Creates a text without markup.
+    package init(literal text: String) { append(literal: text.utf8) }
+
+    /// Creates a link whose plain text omits the URL.
+    package init(mention label: String, url: String) {
+        self.init(link: url, label: SlackText(literal: label))
+        plain = Array(label.utf8)
+    }
 
     init(codeBlock code: [UInt8]) {
         plain = code
@@ -70,7 +80,7 @@ extension SlackText {
     }
 
     /// Joins the parts that are not empty.
-    init(joining parts: [SlackText], separator: String) {
+    package init(joining parts: [SlackText], separator: String) {
         for part in parts where !part.isEmpty {
             if !plain.isEmpty { append(literal: separator.utf8) }
             append(part)
@@ -96,5 +106,6 @@ extension [UInt8] {
 }
 
 extension UInt8 {
-    var isSpace: Bool { self <= UInt8(ascii: " ") }
+    /// Whether this is a space or an ASCII control character below it.
+    package var isSpace: Bool { self <= UInt8(ascii: " ") }
 }
