@@ -105,7 +105,7 @@ package struct NewRoomRequest: Sendable {
 
     private static func version(_ text: String?) throws(MatrixError) -> RoomVersion? {
         guard let text else { return nil }
-        guard let version = RoomVersion(rawValue: text) else {
+        guard let version = RoomVersion(rawValue: text), version.isCreatable else {
             throw MatrixError(
                 .unsupportedRoomVersion,
                 "This server does not support the requested room version"

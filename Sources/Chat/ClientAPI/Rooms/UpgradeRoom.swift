@@ -26,7 +26,9 @@ extension Endpoint {
         // The old room remains usable, so an upgrade adds a room.
         try call.require(\.createRooms, to: "upgrade rooms")
         let body = try call.body()
-        guard let version = RoomVersion(rawValue: try body.requiredText("new_version")) else {
+        guard let version = RoomVersion(rawValue: try body.requiredText("new_version")),
+            version.isCreatable
+        else {
             throw MatrixError(
                 .unsupportedRoomVersion,
                 "This server does not support the requested room version"

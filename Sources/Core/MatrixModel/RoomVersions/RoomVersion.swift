@@ -4,6 +4,8 @@
 /// versions.
 package struct RoomVersion: RawRepresentable, Hashable, Sendable, CaseIterable {
     package private(set) var rawValue: String
+    /// Whether new rooms may have this version. Other versions occur only in imported rooms.
+    package private(set) var isCreatable = true
 
     // MARK: Event format
 
@@ -114,6 +116,13 @@ extension RoomVersion {
         $0.resolvesFromEmptyState = true
     }
 
+    /// Versions 1 and 2 differ from version 3 only in what federation needs, because clients treat
+    /// event IDs as opaque.
+    private static let importOnly = ["1", "2"].map { name in
+        RoomVersion(name, after: v3) { $0.isCreatable = false }
+    }
+
+    /// The versions that new rooms may have.
     package static let allCases = [v3, v4, v5, v6, v7, v8, v9, v10, v11, v12]
 }
 
@@ -158,7 +167,7 @@ extension RoomVersion {
 
     /// An index by identifier, because every read of a room looks up its version.
     private static let byName = Dictionary(
-        uniqueKeysWithValues: allCases.map { ($0.rawValue, $0) }
+        uniqueKeysWithValues: (importOnly + allCases).map { ($0.rawValue, $0) }
     )
 
     /// The identifier as it appears in `m.room.create`.

@@ -52,8 +52,8 @@ extension CreateContent {
     /// Decodes the content of a create event according to rules 1.3 and 1.4. Rule 1.4 requires
     /// `creator` up to room version 10, and a valid `additional_creators` list from version 12.
     package init(_ content: JSONView?, sender: UserID) throws(AuthorizationDenial) {
-        // A missing key means room version 1, which this server does not support.
-        guard let versionString = content?["room_version"]?.string,
+        // A missing key means room version 1.
+        guard let versionString = content?["room_version"].map(\.string) ?? "1",
             let version = RoomVersion(rawValue: versionString)
         else {
             throw .createRoomVersion

@@ -10,7 +10,8 @@ struct RoomVersionTests {
         for version in RoomVersion.allCases {
             #expect(RoomVersion(rawValue: version.rawValue) == version)
         }
-        for unknown in ["1", "2", "13", "", "012", "v12", "3.0", "org.matrix.msc1234"] {
+        for old in ["1", "2"] { #expect(RoomVersion(rawValue: old)?.isCreatable == false) }
+        for unknown in ["0", "13", "", "012", "v12", "3.0", "org.matrix.msc1234"] {
             #expect(RoomVersion(rawValue: unknown) == nil)
         }
     }

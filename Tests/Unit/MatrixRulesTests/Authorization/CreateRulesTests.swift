@@ -58,7 +58,7 @@ struct CreateRulesTests {
     )
     func roomVersion(version: RoomVersion) {
         #expect(create(version, content: #"{"room_version":"nope"}"#) == .createRoomVersion)
-        #expect(create(version, content: "{}") == .createRoomVersion)
+        #expect(create(version, content: #"{"creator":"@a:t"}"#) == .createRoomVersion)
         #expect(create(version, content: #"{"room_version":12}"#) == .createRoomVersion)
         let other = version == .v11 ? "12" : "11"
         #expect(create(version, content: #"{"room_version":"\#(other)"}"#) == .createRoomVersion)
