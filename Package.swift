@@ -249,6 +249,7 @@ let package = Package(
         effectful("Login/WebUI", ["Accounts", "Agents", "CQRCode"]),
 
         // MARK: Operations
+        effectful("Operations/ArchiveFormat", ["ArgumentParser", "Encryption", "MatrixModel"]),
         effectful("Operations/AuditTrail", ["AdminProtocol"]),
         effectful("Operations/Doctor", ["AdminProtocol", "NIOSSL"]),
         effectful(
@@ -284,7 +285,10 @@ let package = Package(
         ),
         effectful(
             "Operations/AdminAPI",
-            ["AuditService", "BackupService", "Doctor", "Integrations", "Monitoring"]
+            [
+                "ArchiveFormat", "AuditService", "BackupService", "Doctor", "Integrations",
+                "Monitoring",
+            ]
         ),
         effectful("Operations/Console", ["AdminAPI", "WebUI"]),
 
@@ -294,7 +298,7 @@ let package = Package(
         program("Programs/warbler-sim", ["ArgumentParser", "Simulator"]),
         program(
             "Programs/warbler",
-            ["ArgumentParser", "AuditTrail", "BackupFormat", "ClusterReports", "Doctor"]
+            ["ArchiveFormat", "AuditTrail", "BackupFormat", "ClusterReports", "Doctor"]
         ),
         program(
             "Programs/warblerd",
@@ -304,7 +308,7 @@ let package = Package(
         // MARK: CLibraries
         library("CLibraries/CBuildInfo"),
         library("CLibraries/CCMark", linking: ["cmark"]),
-        library("CLibraries/CCipher", linking: ["crypto", "argon2"]),
+        library("CLibraries/CCipher", linking: ["crypto", "argon2", "crypt"]),
         library("CLibraries/CCurl", linking: ["curl"]),
         library("CLibraries/CFido", linking: ["fido2", "crypto"]),
         library("CLibraries/CICU", linking: ["icuuc", "icui18n"]),

@@ -113,7 +113,10 @@ package struct MediaRemoval: Sendable {
                     remaining.quarantined.insert(file.id)
                     guard !file.row.isQuarantined else { continue }
                     let command = QuarantineMedia(mediaID: file.id.text, isQuarantined: true)
-                    _ = try await commands.perform(.quarantineMedia(command), in: file.id.partition)
+                    _ = try await commands.perform(
+                        .quarantineMedia(command),
+                        in: commands.node.partition(of: user)
+                    )
                 } else if ids.contains(ByteString(file.id.text)) {
                     remaining.kept.insert(file.id)
                 }

@@ -28,6 +28,8 @@ package final class Gateway: Sendable {
     let ipRuleCache = IPRuleCache()
     package let policies: PolicyCache
     let emptyServerGuard = EmptyServerGuard()
+    package let importGate: ImportGate
+    package let importedTokens: ImportedTokens
     let incompleteBodies = InFlightCounters()
     package let integrations: IntegrationRegistry
     package let limiter: RateLimiter
@@ -62,6 +64,7 @@ package final class Gateway: Sendable {
         sessions = SessionCache(sessionsMax: settings.sessionsCachedMax)
         let policies = PolicyCache(settings.configuredPolicies)
         self.policies = policies
+        (importGate, importedTokens) = (ImportGate(reading), ImportedTokens(reading))
         integrations = IntegrationRegistry(node, reading)
         let addresses = AddressClassifier(isOffice: { policies.current.isOffice($0) })
         self.addresses = addresses

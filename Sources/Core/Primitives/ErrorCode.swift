@@ -86,6 +86,8 @@ package enum ErrorCode: String, Sendable, CaseIterable, CustomStringConvertible 
     case restoreTime = "E-RESTORE-TIME"
     case restoreData = "E-RESTORE-DATA"
     case restoreInterrupted = "E-RESTORE-INTERRUPTED"
+    case importRefused = "E-IMPORT-REFUSED"
+    case importIncomplete = "E-IMPORT-INCOMPLETE"
 
     case accessDenied = "E-ACCESS-DENIED"
     case ldapUnreachable = "E-LDAP-UNREACHABLE"

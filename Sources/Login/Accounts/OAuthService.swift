@@ -15,7 +15,7 @@ package struct OAuthService: Sendable {
     let unsubscribeLinks: EncryptedTokenCodec
     /// The codec for the state that a browser carries to an OIDC provider and back.
     package let oidcStates: EncryptedTokenCodec
-    let externalNames: ExternalIdentityHasher
+    package let externalNames: ExternalIdentityHasher
     package let generatedSecrets: GeneratedSecrets
     package let passkeys: Passkeys
     package let identities: IDTokenIssuer

@@ -54,15 +54,13 @@ struct SharedRoomState: Sendable {
         let key = SecretKey(drawnBy: gateway.node.random)
         do {
             let owner = try await ServerNotices(gateway).noticesUser(named: "").userID
-            let id = MediaID(
-                in: gateway.node.partition(of: owner),
-                random: gateway.node.random(MediaID.randomCount)
-            )
+            let partition = gateway.node.partition(of: owner)
+            let id = MediaID(in: partition, random: gateway.node.random(MediaID.randomCount))
             let reader = try await media.open(file.stored, with: file.key).complete()
             var writer = try media.begin(under: key)
             if reader.size > 0 { try writer.append(reader.read(0..<reader.size)) }
             let blob = try writer.finish()
-            let holders = try await media.replicate(blob, for: id.partition)
+            let holders = try await media.replicate(blob, for: partition)
             let command = StoreMedia(
                 userID: owner,
                 mediaID: id.text,
@@ -71,9 +69,9 @@ struct SharedRoomState: Sendable {
                 size: file.media.size,
                 details: MediaDetails(key: key.exposedBytes, type: file.type, name: "")
             )
-            _ = try await gateway.perform(.storeMedia(command), in: id.partition)
+            _ = try await gateway.perform(.storeMedia(command), in: partition)
             _ = try await gateway.reading.mediaRow(id, .linearizable)
-            try await media.replicate(blob, for: id.partition, heldBy: holders)
+            try await media.replicate(blob, for: partition, heldBy: holders)
             return "mxc://\(gateway.settings.serverName)/\(id.text)"
         } catch {
             if (error as? BlobError)?.cause == .unavailable {

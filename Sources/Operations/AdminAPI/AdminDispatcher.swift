@@ -62,6 +62,11 @@ package struct AdminDispatcher: Sendable {
         // run because the node has started.
         let ready = commands.withLock { $0 }
         let permit = try permit(request, rule, ready)
+        if [.write, .atomicWrite].contains(rule.audit),
+            ready?.gateway.importGate.isImporting == true
+        {
+            throw .importIncomplete
+        }
         try ready?.observe(request, rule)
         // An alias can move, so the audit entry, the approval and the handler all get the room ID.
         if let ready, let room = request.arguments["room_id"]?.string {
@@ -83,7 +88,7 @@ package struct AdminDispatcher: Sendable {
                     caller: caller,
                     role: permit.role,
                     isIsolated: auditPartition == nil,
-                    outputFile: request.outputFile,
+                    passedFile: request.passedFile,
                     progress: progress
                 )
                 return Result { try call(context) }.mapError {

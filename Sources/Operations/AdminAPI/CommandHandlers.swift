@@ -195,7 +195,8 @@ package struct CommandHandlers: Sendable {
         add(\.backupNoteDrill) { try $0.server.recordDrill($1) }
         add(\.backupReport) { try $0.server.drillReport($1) }
         add(\.messagesSample) { try $0.server.sampleMessages() }
-        add(\.snapshotExport) { try $0.server.exportSnapshot($1, to: $0.outputFile, $0.progress) }
+        add(\.snapshotExport) { try $0.server.exportSnapshot($1, to: $0.passedFile, $0.progress) }
+        add(\.archiveImport) { try $0.server.importArchive($1, from: $0.passedFile, $0.progress) }
         add(\.clusterAdd) { try $0.server.addNode($1) }
         add(\.clusterRecoverRegion) { try $0.server.recoverRegion($1, $0.progress) }
         add(\.clusterDrain) { try $0.server.drainNode($1, $0.progress) }
@@ -263,7 +264,7 @@ package struct CommandContext {
     let role: Role
     /// Whether the command runs on a node that reaches no quorum, and is audited on that node.
     let isIsolated: Bool
-    let outputFile: Int32?
+    let passedFile: Int32?
     let progress: (JSONValue) -> Void
 
     var server: AdminCommands { get throws { try started(ready) } }

@@ -7,8 +7,8 @@ import Platform
 import Primitives
 import Synchronization
 
-/// A temporary server for a restore drill. It is restored and started in its own directory, which
-/// is deleted afterwards.
+/// A temporary server for a restore drill or an export. It is restored into its own directory,
+/// which is deleted afterwards.
 final class DrillServer {
     struct DrillError: Error { let message: String }
 
@@ -48,6 +48,11 @@ final class DrillServer {
         _ = Self.wasInterrupted
         for number in Self.signals {
             signal(number) { _ in DrillServer.interruption.store(true, ordering: .relaxed) }
+            // Otherwise the wait for a child would continue without passing the signal on.
+            var action = sigaction()
+            sigaction(number, nil, &action)
+            action.sa_flags &= ~SA_RESTART
+            sigaction(number, &action, nil)
         }
     }
 
@@ -63,6 +68,7 @@ final class DrillServer {
     }
 
     private var socket: String { directory + "/admin" }
+    private var output: String { directory + "/output" }
     private var messages: String { directory + "/messages" }
 
     /// Restores the whole backup and returns the result that `warblerd` reports.
@@ -77,15 +83,30 @@ final class DrillServer {
         ]
         if let location { arguments += ["--from", location] }
         if let asOf { arguments += ["--as-of", utc(asOf)] }
-        let output = directory + "/answer"
-        let status = wait(for: try start(arguments, output: output))
-        let response = String(decoding: try readSmallFile(output) ?? [], as: UTF8.self)
-        guard status == .exited(0), let line = response.split(separator: "\n").last,
-            case .result(let value)? = try? AdminReply(line: Array(line.utf8)),
+        guard let value = try result(of: start(arguments)),
             let name = value["server_name"]?.string, let partitions = value["partitions"]?.integer
         else { throw DrillError(message: lastMessage) }
         try configure(serverName: name, partitions: partitions)
         return value
+    }
+
+    /// Writes the archive of a snapshot to a descriptor, and returns the numbers of its records.
+    /// Progress and errors appear on the terminal.
+    func export(
+        _ subject: String,
+        from snapshot: String,
+        with recoveryFile: String,
+        to archive: Int32
+    ) throws -> JSONValue {
+        try configure(serverName: "drill", partitions: nil)
+        let arguments = [
+            "--restore", fullPath(recoveryFile), "--from", fullPath(snapshot), "--export", subject,
+        ]
+        if let value = try result(of: start(arguments, error: .inherited, files: [archive])) {
+            return value
+        }
+        try Self.checkInterruption()
+        throw DrillError(message: "see the message above")
     }
 
     private func configure(serverName: String, partitions: Int64?) throws {
@@ -106,7 +127,7 @@ final class DrillServer {
     /// Starts the server, waits until it is ready, and returns its response to a command.
     func startAndCall<Response>(_ key: CommandKey<NoArguments, Response>) throws -> Response {
         let request = AdminRequest(key, NoArguments())
-        let child = try start([], output: directory + "/output")
+        let child = try start([])
         self.child = child
         while true {
             try Self.checkInterruption()
@@ -148,6 +169,16 @@ final class DrillServer {
         return lines[start...].joined(separator: " ")
     }
 
+    /// Waits for a process and returns its result, or nil if it failed.
+    private func result(of child: Subprocess) throws -> JSONValue? {
+        let status = wait(for: child)
+        let response = String(decoding: try readSmallFile(output) ?? [], as: UTF8.self)
+        guard status == .exited(0), let line = response.split(separator: "\n").last,
+            case .result(let value)? = try? AdminReply(line: Array(line.utf8))
+        else { return nil }
+        return value
+    }
+
     private func wait(for child: Subprocess) -> Subprocess.ExitStatus {
         child.wait {
             // The signal may have been sent to this process only.
@@ -156,10 +187,14 @@ final class DrillServer {
     }
 
     private static func checkInterruption() throws {
-        if wasInterrupted { throw DrillError(message: "the drill was interrupted") }
+        if wasInterrupted { throw DrillError(message: "the command was interrupted") }
     }
 
-    private func start(_ arguments: [String], output: String) throws -> Subprocess {
+    private func start(
+        _ arguments: [String],
+        error: Subprocess.Stream? = nil,
+        files: [Int32] = []
+    ) throws -> Subprocess {
         try Self.checkInterruption()
         // In a container, WARBLER_ variables configure the real node. They would override the drill's
         // own file with that node's ports, data directory and seeds.
@@ -170,7 +205,8 @@ final class DrillServer {
                 [OfflineNode.daemonPath, "--config", directory + "/warbler.yaml"] + arguments,
                 environment: variables.map { "\($0.key)=\($0.value)" },
                 output: .outputFile(output),
-                error: .outputFile(messages),
+                error: error ?? .outputFile(messages),
+                files: files,
                 diesWithThread: true
             )
         } catch { throw DrillError(message: "cannot run \(error)") }

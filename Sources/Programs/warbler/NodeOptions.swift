@@ -87,14 +87,14 @@ struct NodeOptions: ParsableArguments {
 
     /// Sends a command to the node and waits for its response.
     ///
-    /// - Parameter outputFile: The descriptor of an open file to which a local node writes.
+    /// - Parameter passedFile: The descriptor of an open file that a local node reads or writes.
     func call<Request, Response>(
         _ key: CommandKey<Request, Response>,
         _ request: Request,
-        outputFile: Int32? = nil
+        passedFile: Int32? = nil
     ) throws -> Response {
         var request = AdminRequest(key, request)
-        request.outputFile = outputFile
+        request.passedFile = passedFile
         return try Self.decode(send(request))
     }
 
@@ -254,7 +254,7 @@ struct NodeOptions: ParsableArguments {
         }
     }
 
-    private func outcome(of problem: AdminClient.Problem, at path: String) -> ExitCode {
+    func outcome(of problem: AdminClient.Problem, at path: String) -> ExitCode {
         switch problem {
         case .unreachable(let error):
             let hint =

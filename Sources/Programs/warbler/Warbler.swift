@@ -55,7 +55,8 @@ struct Warbler: ParsableCommand {
             WebhookCommands.self,
             AssistantCommands.self, AppServiceCommands.self,
             IntegrationCommands.self, AgentCommands.self,
-            BackupCommands.self, SnapshotCommands.self, KeysCommands.self,
+            BackupCommands.self, SnapshotCommands.self, ImportCommands.self, ExportCommand.self,
+            KeysCommands.self,
             LogCommands.self, RebuildCommand.self, ExplainCommand.self, ConfigCommands.self,
             GuideCommand.self,
         ]

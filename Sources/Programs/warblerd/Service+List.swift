@@ -50,6 +50,11 @@ extension Service {
 
         var node: RocksNode { view.node }
         var cluster: ClusterLinks { view.links }
+
+        /// Returns the jobs with a pause during an import, for jobs that send or delete data.
+        func afterImport(_ jobs: [Job?]) -> [Job] {
+            jobs.compactMap { $0?.paused { [gateway] in gateway.importGate.isImporting } }
+        }
     }
 
     private typealias Backups = (
@@ -90,7 +95,7 @@ extension Service {
         addCore(core, frontend, to: &services)
         services.add(start: commands.startUpgradeCoordinator, stop: core.view.upgrades.stop)
         services.add(stop: egress.stop)
-        services.add(start: { [pushing.job] }, stop: pushing.stop)
+        services.add(start: { core.afterImport([pushing.job]) }, stop: pushing.stop)
         addFilesAndBackups(core, backups, to: &services)
         services.add(start: audit.start)
         services.add(jobs: [core.view.auditMonitor.job(node, cluster, logger)])
@@ -98,19 +103,18 @@ extension Service {
         services.add(jobs: [Reconciler(gateway.commands, leadership).job])
         services.add(jobs: [GroupSync(core.accounts, leadership, logger).job])
         services.add(jobs: [ApprovalMonitor(core.accounts, leadership, logger).job])
-        services.add(jobs: [
-            ExpiryService(node, gateway.commands, configuration.testing, logger).job
-        ])
+        let expiry = ExpiryService(node, gateway.commands, configuration.testing, logger)
+        services.add(jobs: core.afterImport([expiry.job]))
         services.add(jobs: [EmailDigest(core.accounts, leadership, configuration.testing).job])
         services.add(jobs: makeSearchIndex(core).jobs)
         services.add(start: anomalies.start)
-        services.add(jobs: [directory?.job, revalidation?.job].compactMap { $0 })
+        services.add(jobs: core.afterImport([directory?.job, revalidation?.job]))
         services.add(start: { seeds?.start() ?? [] })
         services.add(stop: admin.stop)
         addFrontend(frontend, core, audit, to: &services)
         // These stop before the handover, so that no two nodes deliver or notify at the same time.
-        services.add(start: { [delivery.job] }, stop: delivery.stop)
-        services.add(jobs: [email.job])
+        services.add(start: { core.afterImport([delivery.job]) }, stop: delivery.stop)
+        services.add(jobs: core.afterImport([email.job]))
         services.add(running: core.alertJobs)
         return services
     }
@@ -121,7 +125,7 @@ extension Service {
         _ backups: Backups,
         to services: inout ServiceList
     ) {
-        services.add(start: { core.replicator.start(core.gateway.commands) })
+        services.add(start: { core.afterImport(core.replicator.start(core.gateway.commands)) })
         services.add(stop: core.replicator.stop)
         services.add(jobs: [core.fileRestorer.job])
         services.add(

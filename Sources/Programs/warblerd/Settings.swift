@@ -23,6 +23,7 @@ extension NodeSettings {
         accounts.sessionLifetime.ageMilliseconds = UInt64(server.sessionAgeSecondsMax) * 1_000
         accounts.sessionLifetime.idleMilliseconds = UInt64(server.sessionIdleSecondsMax) * 1_000
         accounts.devices = configuration.limits.devicesPerUser
+        accounts.backedUpKeys = configuration.limits.keysPerKeyBackup
         accounts.filters = configuration.limits.filtersPerUser
         accounts.mediaBytes = UInt64(configuration.media.bytesPerUser)
         scheduler.balanceTicks = UInt64(configuration.testing.balanceSeconds) * 10

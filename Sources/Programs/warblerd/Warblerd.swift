@@ -135,6 +135,9 @@ struct Warblerd: ParsableCommand {
 
     @OptionGroup var restoreOptions: RestoreOptions
 
+    /// The subject of `warbler export`, which passes the output file as descriptor 3.
+    @Option(help: .private) var export: String?
+
     @Option(
         help: ArgumentHelp(
             "With --join and --from: the recovery file that decrypts the snapshot.",
@@ -178,6 +181,9 @@ struct Warblerd: ParsableCommand {
             throw ValidationError("--bench-plain requires --bench.")
         }
         if restore == nil { try restoreOptions.requireNone() }
+        if export != nil, restore == nil || from == nil {
+            throw ValidationError("--export requires --restore and --from.")
+        }
         hardenProcess()
         let mode = StoreMode(isBench: bench, isPlain: benchPlain)
         do {
@@ -200,13 +206,7 @@ struct Warblerd: ParsableCommand {
                 }
                 print(AdminReply.result(try cluster.run()).line)
             } else if let restore {
-                try RestoreCluster(
-                    configuration: loaded,
-                    mode: mode,
-                    recoveryFile: restore,
-                    location: from,
-                    options: restoreOptions
-                ).run()
+                try runRestore(with: restore, loaded, mode)
             } else if let offline {
                 guard try runOffline(offline, loaded, mode) else { throw ExitCode(1) }
             } else {
@@ -218,6 +218,27 @@ struct Warblerd: ParsableCommand {
             writeError(failure.description)
             throw ExitCode(failure.exitStatus)
         }
+    }
+
+    private func runRestore(
+        with file: String,
+        _ configuration: Configuration,
+        _ mode: StoreMode
+    ) throws {
+        let cluster = RestoreCluster(
+            configuration: configuration,
+            mode: mode,
+            recoveryFile: file,
+            location: from,
+            options: restoreOptions
+        )
+        guard let export, let from else { return try cluster.run() }
+        try SnapshotExporter.run(
+            export,
+            from: from,
+            with: cluster,
+            in: configuration.data.directory
+        )
     }
 
     /// Runs the command of `--offline` and returns whether it succeeded.

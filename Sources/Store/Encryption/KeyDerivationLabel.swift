@@ -67,6 +67,10 @@ package enum KeyDerivationLabel: String, CaseIterable, Sendable {
     case refreshTokenMAC = "warbler/refresh-token-mac/1"
     /// The key for the stored MAC of the secret in a refresh token.
     case refreshTokenSecret = "warbler/refresh-token-secret/1"
+    /// The name under which the translation of an imported token is stored.
+    case importedTokenName = "warbler/imported-token-name/1"
+    /// The key that encrypts the translation of an imported token.
+    case importedTokenKey = "warbler/imported-token-key/1"
     /// The key for the stored MACs of recovery codes and app passwords.
     case recoveryCode = "warbler/recovery-code/1"
     /// The key for the stored MACs of linked OIDC and LDAP identities.

@@ -36,7 +36,7 @@ package struct AdminClient: Sendable {
         }
         if let timeoutSeconds { socket.setTimeout(seconds: timeoutSeconds) }
         do throws(SocketError) {
-            try socket.send(request.line, passing: request.outputFile)
+            try socket.send(request.line, passing: request.passedFile)
         } catch {
             throw .interrupted(error.description)
         }

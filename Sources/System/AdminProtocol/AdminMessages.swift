@@ -12,9 +12,9 @@ package struct AdminRequest: Sendable, Equatable {
     /// The authenticated sender. The receiver sets this property, and it is not part of the wire
     /// form.
     package var caller: AdminCaller?
-    /// The descriptor of a file that the sender has opened for the command's output. The admin
+    /// The descriptor of a file that the sender has opened for the command. The admin
     /// socket passes it beside the line, and the receiver closes its copy when the command ends.
-    package var outputFile: Int32?
+    package var passedFile: Int32?
 
     package init(command: String, arguments: JSONValue = .object([])) {
         self.command = command

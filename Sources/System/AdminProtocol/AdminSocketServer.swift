@@ -135,7 +135,7 @@ package final class AdminSocketServer: Sendable {
             return .failure(.badArgument("Malformed request: \(error)"))
         }
         request.caller = caller
-        request.outputFile = file?.descriptor
+        request.passedFile = file?.descriptor
         do throws(AdminFailure) {
             let result = try handler(request) { progress in
                 // The command may hold a view that keeps deleted data on disk, so it must not wait

@@ -235,6 +235,7 @@ package struct Configuration: Sendable, Equatable {
         package var invitesPerCreateRoom = 100
         package var initialStateEvents = 50
         package var devicesPerUser = SettingDefaults.devicesPerUser
+        package var keysPerKeyBackup = SettingDefaults.keysPerKeyBackup
         package var pushRulesPerUser = 500
         package var filtersPerUser = SettingDefaults.filtersPerUser
         package var roomsPerUserPerDay = 50

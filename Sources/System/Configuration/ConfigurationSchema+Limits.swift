@@ -220,6 +220,15 @@ extension ConfigurationSchema {
                 "The maximum number of push rules (notification rules) that one user can create."
             ),
             .integer(
+                "limits.keys_per_key_backup",
+                \.limits.keysPerKeyBackup,
+                1...10_000_000,
+                """
+                The maximum number of room keys in a user's key backup. Expect one key per device
+                and week in each encrypted room.
+                """
+            ),
+            .integer(
                 "limits.filters_per_user",
                 \.limits.filtersPerUser,
                 1...100_000,

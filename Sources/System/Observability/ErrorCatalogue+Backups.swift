@@ -82,6 +82,28 @@ extension ErrorCatalogue {
             """
         ),
         Entry(
+            .importRefused,
+            "The import cannot start",
+            """
+            The archive is invalid or belongs to another server, or the target is not a new server. \
+            An import needs a single node without accounts and backups. Nothing was changed.
+            """,
+            "Correct the problem that the message names, and repeat the command."
+        ),
+        Entry(
+            .importIncomplete,
+            "An import is running or has failed",
+            """
+            The server contains only a part of the imported data. It answers clients with status \
+            503, so that they stay signed in, and it refuses all commands that change data.
+            """,
+            """
+            If `warbler import` is still running, wait for it. A failed import cannot be resumed. \
+            Copy the configuration file, run `warbler setup --uninstall --purge`, set the server \
+            up again, and repeat the import.
+            """
+        ),
+        Entry(
             .snapshotWrite,
             "The snapshot cannot be written",
             """

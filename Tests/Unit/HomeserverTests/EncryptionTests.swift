@@ -57,7 +57,7 @@ struct EncryptionTests {
         var leader = try Leader(withAccount: alice)
         let version = try version(leader.run(begin()))
         let together = BackUpKeys.keysMax
-        let most = Int(BackUpKeys.countMax)
+        let most = AccountLimits().backedUpKeys
         for first in stride(from: 0, to: most, by: together) {
             guard case .backUpKeys(let some) = keys(first..<first + together, in: version) else {
                 return

@@ -37,6 +37,7 @@ struct GoldenCommand: Sendable, CustomStringConvertible {
         rooms + GoldenAdminAccess.commands + accounts + directory + partitions
         + GoldenReconciliation.commands
         + GoldenDelayedEvents.commands + GoldenDelivery.commands + GoldenIntegrations.commands
+        + GoldenImport.commands
         + GoldenAccountHomes.commands
         + GoldenGroups.commands + GoldenEmail.commands
         + [GoldenAssistantUsage.command] + GoldenProposals.commands + GoldenAgentGrants.commands

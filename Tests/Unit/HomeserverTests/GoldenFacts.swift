@@ -73,6 +73,7 @@ struct GoldenFact: Sendable, CustomStringConvertible {
         rooms + GoldenAdminAccess.facts + accounts + directory + partitions
         + GoldenReconciliation.facts
         + GoldenDelayedEvents.facts + GoldenDelivery.facts + GoldenIntegrations.facts
+        + GoldenImport.facts
         + GoldenAccountHomes.facts
         + GoldenGroups.facts + GoldenEmail.facts
         + [GoldenAssistantUsage.fact] + GoldenProposals.facts + [GoldenAgentGrants.fact]

@@ -118,7 +118,7 @@ struct LocalSyncTests {
     )
     func download(isReserved: Bool) async throws {
         let id = MediaID(in: world.map.partition(of: alice), random: .init(repeating: 1, count: 16))
-        func apply(_ fact: Fact) { _ = world.apply([fact], in: id.partition) }
+        func apply(_ fact: Fact) { _ = world.apply([fact], in: world.map.partition(of: alice)) }
         func isServed() async throws -> Bool {
             let row = try await node.service.mediaRow(id, downloadedBy: bob)
             guard let row, case .stored = row.content else { return false }

@@ -61,6 +61,9 @@ int warbler_argon2id(uint32_t passes, uint32_t memory_kib, uint32_t lanes,
                      const void *password, size_t password_count, const void *salt,
                      size_t salt_count, uint8_t *out, size_t out_count);
 
+// Returns whether a password matches a bcrypt hash. Both are NUL-terminated.
+int warbler_bcrypt_matches(const char *password, const char *hash);
+
 // Return whether a third-party signature over the message is valid, using SHA-256. The RSA variant
 // is RSASSA-PKCS1-v1_5 with a big-endian modulus and exponent. The P-256 variant is ECDSA with a
 // 65-byte point (4, x, y) and a 64-byte signature (r, s). Both return 0 for an invalid key.

@@ -129,7 +129,8 @@ extension AccountCall {
         guard let token = request.bearerToken else {
             throw MatrixError(.missingToken, "Missing access token")
         }
-        guard let mac = try? gateway.mac(of: token) else {
+        let translation = try gateway.importedTokens.lookUp(token)?.token
+        guard let mac = try? gateway.mac(of: translation ?? token) else {
             return try await holderOfCLILogin()
         }
         let guess = Gateway.Cost(.unknownToken, base.network)

@@ -59,7 +59,7 @@ extension Endpoint {
         let until = call.time.adding(milliseconds: uploadMilliseconds)
         try await call.perform(
             .awaitMedia(AwaitMedia(userID: call.user, mediaID: id.text, until: until)),
-            in: id.partition
+            in: call.session.partition
         )
         return Reply([
             "content_uri": .string(call.uri(of: id)),
@@ -114,7 +114,9 @@ extension Call {
     /// Receives the body, makes it durable on a majority of nodes, and only then records it in the
     /// log.
     fileprivate func store(as id: MediaID, in files: FileTransfers, isAwaited: Bool) async throws {
-        guard !gateway.reading.isUnreachable(id.partition) else { throw MatrixError.unreachable }
+        guard !gateway.reading.isUnreachable(session.partition) else {
+            throw MatrixError.unreachable
+        }
         let type = request.header("content-type") ?? "application/octet-stream"
         let name = request.query("filename") ?? ""
         guard type.utf8.count <= textBytesMax, name.utf8.count <= textBytesMax else {
@@ -141,7 +143,7 @@ extension Call {
         if isAwaited { try await checkAwaited(id) }
         let blob = try writer.finish()
         let holders: Set<NodeID>
-        do { holders = try await files.media.replicate(blob, for: id.partition) } catch {
+        do { holders = try await files.media.replicate(blob, for: session.partition) } catch {
             files.media.discard(blob)
             throw error
         }
@@ -159,7 +161,7 @@ extension Call {
                         details: MediaDetails(key: key.exposedBytes, type: type, name: name)
                     )
                 ),
-                in: id.partition
+                in: session.partition
             )
         } catch {
             // If the outcome is unknown, the upload may have been recorded, so the file is kept.
@@ -167,7 +169,7 @@ extension Call {
             throw error
         }
         try await waitUntilApplied(id, in: files)
-        try await files.media.replicate(blob, for: id.partition, heldBy: holders)
+        try await files.media.replicate(blob, for: session.partition, heldBy: holders)
     }
 
     /// Waits until this node has applied a committed upload. The entry normally arrives together
@@ -179,7 +181,7 @@ extension Call {
             for: user,
             withinMilliseconds: 250
         ) {
-            try reading.hasAppliedUpload(id) ? id : nil
+            try reading.hasAppliedUpload(id, by: user) ? id : nil
         }
         if applied == nil { _ = try await reading.mediaRow(id, .linearizable) }
     }

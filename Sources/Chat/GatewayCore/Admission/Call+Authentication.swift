@@ -23,6 +23,7 @@ extension Call {
                 gateway.countBlockedRequest(from: request.remoteAddress)
                 throw .addressNotAllowed
             }
+            guard !gateway.importGate.isImporting else { throw .importing }
             guard !gateway.hasAutonomyEnded else { throw .autonomyEnded }
             if let verifier = endpoint.verifier { return try admitHolder(of: verifier, responder) }
             let (caller, isRequired) = (endpoint.descriptor.caller, gateway.requiresToken(endpoint))
@@ -39,7 +40,7 @@ extension Call {
             }
             let mac = try? gateway.mac(of: token)
             if mac == nil, AppServiceRegistration.canBeToken(token) {
-                return admitService(withToken: token, responder)
+                return admitServiceOrImported(withToken: token, responder)
             }
             guard caller != .anyoneOrService else { return admitAndStart(responder, at: time) }
             guard let mac else { throw .unknownToken() }
@@ -71,13 +72,17 @@ extension Call {
         }
     }
 
-    private func admitService(withToken token: String, _ responder: Responder) {
+    private func admitServiceOrImported(withToken token: String, _ responder: Responder) {
         admitLater(responder) { call in
             // A login ignores an unknown token, which a client may have kept from another server.
-            guard
-                try await call.identifyService(token)
-                    || endpoint.descriptor.caller == .anyoneOrService
-            else { throw MatrixError.unknownToken() }
+            guard endpoint.descriptor.caller != .anyoneOrService else {
+                _ = try await call.identifyService(token)
+                return
+            }
+            if try await call.identifyImported(token) { return }
+            if try await call.identifyService(token) { return }
+            // The search for a service has charged the guess, and has updated the control partition.
+            guard try await call.identifyImported(token) else { throw MatrixError.unknownToken() }
         }
     }
 
@@ -121,6 +126,14 @@ extension Call {
             isLocked: caller.session.isLocked,
             isSuspended: caller.session.isSuspended
         )
+    }
+
+    /// Returns false if the local replica has no such imported token.
+    private mutating func identifyImported(_ token: String) async throws -> Bool {
+        guard let translation = try gateway.importedTokens.lookUp(token) else { return false }
+        let mac = try gateway.mac(of: translation.token)
+        setCaller(Authenticated(session: try await gateway.confirmedSession(mac), mac: mac))
+        return true
     }
 
     /// Returns false if no service has the token.

@@ -35,6 +35,7 @@ final class EmptyServerGuard: Sendable {
         guard isForeign || error.code == .unknownToken, !hasAccounts.load(ordering: .relaxed) else {
             return error
         }
+        guard !call.gateway.importGate.isImporting else { return .importing }
         // No read barrier is needed, because a node that is behind only causes a retry.
         guard let isFound = try? call.gateway.reading.localView().hasAccounts() else {
             return .cannotVerifySession

@@ -73,7 +73,8 @@ extension Gateway {
         // An expiring token of another key matches no session. The lookup then chooses the error.
         guard let partition = AccessToken.partition(of: token, kind), storesAccounts(partition)
         else {
-            throw .unknownToken()
+            guard let translation = importedTokens.cached(token) else { throw .unknownToken() }
+            return try self.mac(of: translation)
         }
         let mac = AccessToken.mac(token, key: key.key)
         return TokenMAC(bytes: mac, digest: Digest(mac), partition: partition, source: source)

@@ -25,14 +25,35 @@ extension ReadService {
         }
     }
 
+    /// Returns the only partition that can store a file, or nil if there is none.
+    package func partition(ofMedia id: MediaID) async throws -> PartitionID? {
+        let candidates = partitions(mayStore: id)
+        guard candidates.count > 1 else { return candidates.first }
+        // A partition that is out of service must not affect the files of the others.
+        let local = view()
+        if let found = candidates.first(where: { (try? local.reader($0).media(id.text)) != nil }) {
+            return found
+        }
+        let newest = try await latest(in: Set(candidates), .confirmedIfReachable)
+        return try mappingErrors {
+            try candidates.first { try newest.reader($0).media(id.text) != nil }
+        }
+    }
+
+    /// Imported accounts, and therefore their files, are in the shared partitions.
+    private func partitions(mayStore id: MediaID) -> [PartitionID] {
+        let named = [id.partitionHint].compactMap { $0 }.filter(map.isData)
+        return named + (isImported ? map.shared.filter { !named.contains($0) } : [])
+    }
+
     /// Returns the row of a file, or nil if there is none.
     package func mediaRow(
         _ id: MediaID,
         _ consistency: ReadConsistency = .confirmedIfReachable
     ) async throws -> MediaRow? {
-        guard map.isData(id.partition) else { return nil }
-        let newest = try await latest(in: [id.partition], consistency)
-        return try mappingErrors { try newest.reader(id.partition).media(id.text) }
+        guard let partition = try await partition(ofMedia: id) else { return nil }
+        let newest = try await latest(in: [partition], consistency)
+        return try mappingErrors { try newest.reader(partition).media(id.text) }
     }
 
     /// Returns the row of a file for a download. In a multi-region cluster, a local read suffices to
@@ -48,17 +69,18 @@ extension ReadService {
     }
 
     /// Returns whether the local replica has applied the upload of a file.
-    package func hasAppliedUpload(_ id: MediaID) throws(MatrixError) -> Bool {
-        let row = try mappingErrors { try view().reader(id.partition).media(id.text) }
+    package func hasAppliedUpload(_ id: MediaID, by user: UserID) throws(MatrixError) -> Bool {
+        let row = try mappingErrors { try view().home(of: user).media(id.text) }
         return if case .stored? = row?.content { true } else { false }
     }
 
     /// Returns the IDs of the files that have the same abbreviation as `first`.
     package func mediaIDs(abbreviatedLike first: MediaID) async throws -> [MediaID] {
-        guard map.isData(first.partition) else { return [] }
-        let newest = try await latest(in: first.partition)
+        let candidates = partitions(mayStore: first)
+        guard !candidates.isEmpty else { return [] }
+        let newest = try await latest(in: Set(candidates), .linearizable)
         return try mappingErrors {
-            try newest.reader(first.partition).mediaIDs(abbreviatedLike: first)
+            try candidates.flatMap { try newest.reader($0).mediaIDs(abbreviatedLike: first) }
         }
     }
 
@@ -78,7 +100,7 @@ extension ReadService {
                 userID: row.userID,
                 isQuarantined: row.isQuarantined,
                 media: media,
-                partition: id.partition,
+                partition: partition(of: row.userID),
                 key: SecretKey(details.key),
                 type: details.type,
                 name: details.name

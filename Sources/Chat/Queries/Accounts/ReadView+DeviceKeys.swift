@@ -118,7 +118,18 @@ extension ReadView {
         from first: String,
         to last: String
     ) throws(MatrixError) -> DeviceSection {
-        guard let from = StreamToken(first), let to = StreamToken(last) else {
+        func token(_ text: String) -> StreamToken? {
+            // A position of Synapse counts as a position on another timeline.
+            StreamToken(text)
+                ?? service.synapseToken(text).map { _ in
+                    StreamToken(
+                        timelineNumber: ~settings.timelineNumber,
+                        account: .zero,
+                        positions: []
+                    )
+                }
+        }
+        guard let from = token(first), let to = token(last) else {
             throw MatrixError.invalidParam("from and to must be sync tokens from this server")
         }
         let user = requester.userID

@@ -93,9 +93,16 @@ extension ReadView {
         while let first = text[start...].firstIndex(of: prefix[0]) {
             start = first + 1
             guard text[first...].starts(with: prefix) else { continue }
-            let id = text[(first + prefix.count)...].prefix(MediaID.textCount)
-            if let id = MediaID(String(decoding: id, as: UTF8.self)) {
-                found.insert(ByteString(id.text))
+            let rest = text[(first + prefix.count)...].prefix(MediaID.textCountMax)
+            let id = String(decoding: rest.prefix(while: MediaID.allows), as: UTF8.self)
+            if id.utf8.count == MediaID.textCount || !id.isEmpty && service.isImported {
+                found.insert(ByteString(id))
+            }
+            // Other text can follow an ID of this server without a separator.
+            if let own = MediaID(String(id.prefix(MediaID.textCount))),
+                own.partitionHint.map(store.map.isData) == true
+            {
+                found.insert(ByteString(own.text))
             }
         }
         return found

@@ -248,17 +248,27 @@ extension ReadView {
         or other: StreamPosition
     ) throws -> StreamPosition? {
         guard let text, !text.isEmpty else { return nil }
-        guard let token = PageToken(text) else {
-            throw MatrixError.invalidParam("Invalid pagination token")
-        }
-        return try position(of: token, access).map { min(end, $0) } ?? other
+        return try position(ofToken: text, access).map { min(end, $0) } ?? other
     }
 
     /// Returns the position of a token in a room, or nil if the token cannot be located there.
     ///
     /// A sync token has no position in a partition in which the user had no joined room. Such a
     /// token is located by the time at which it was issued.
-    func position(of token: PageToken, _ access: RoomAccess) throws -> StreamPosition? {
+    ///
+    /// - Throws: `M_INVALID_PARAM` if the text is not a token.
+    func position(ofToken text: String, _ access: RoomAccess) throws -> StreamPosition? {
+        let end = end(of: access.rows)
+        // A position within a hidden range would reveal when hidden events were sent.
+        func readable(_ position: StreamPosition) -> StreamPosition {
+            access.visible.firstReadable(atOrAfter: position.raw).map { StreamPosition($0) } ?? end
+        }
+        guard let token = PageToken(text) else {
+            guard let order = service.synapseToken(text)?.order else {
+                throw MatrixError.invalidParam("Invalid pagination token")
+            }
+            return readable(try access.rows.boundary(afterImportOrder: order, before: end))
+        }
         let partition = access.rows.reader.partition
         if let known = token.position(in: partition) {
             // A token from a lost part of the log precedes all events that were sent afterwards.
@@ -267,7 +277,6 @@ extension ReadView {
             return min(StreamPosition(known), end)
         }
         guard case .stream(let stream) = token, let time = stream.issuedAt else { return nil }
-        let end = end(of: access.rows)
         var position = try access.rows.boundary(of: time, before: end)
         // The account's log orders the user's member event exactly, even if the clocks differ.
         if let own = try home(of: access.userID).membership(access.userID, access.rows.roomID) {
@@ -275,9 +284,7 @@ extension ReadView {
                 own.index <= stream.account
                 ? max(position, own.position.next) : min(position, own.position)
         }
-        // A position within a hidden range would reveal when hidden events were sent.
-        return access.visible.firstReadable(atOrAfter: position.raw).map { StreamPosition($0) }
-            ?? end
+        return readable(position)
     }
 }
 

@@ -60,12 +60,7 @@ extension ReadView {
             let access = try access(roomID, requester)
             var end = access.stateEnd ?? .end
             if let at, !at.isEmpty {
-                guard let token = PageToken(at) else {
-                    throw MatrixError.invalidParam(
-                        "Invalid at parameter: not a sync token from this server"
-                    )
-                }
-                end = min(end, try position(of: token, access) ?? end)
+                end = min(end, try position(ofToken: at, access) ?? end)
             }
             var writer = JSONWriter(reserving: 16_384)
             writer.beginObject()

@@ -58,8 +58,8 @@ private struct TimestampSearch {
     /// Returns the position of the event. No scan reads more than `rowsMax` rows.
     mutating func run(rowsMax: Int) throws -> StreamPosition? {
         let rows = access.rows
-        let sorted = try rows.boundary(before: end) { [limit] in
-            $0.hasArrival || $0.timestamp ?? .zero >= limit
+        let sorted = try rows.boundary(before: end) { [limit] header, _ in
+            header.hasArrival || header.timestamp ?? .zero >= limit
         }
         try scan(from: sorted, reverse: !isForward, rowsMax: 1)
         var rowsLeft = rowsMax
@@ -104,20 +104,33 @@ private struct TimestampSearch {
 extension RoomRows {
     /// Returns the first position from which events have a timeline time of `time` or later.
     func boundary(of time: WallTime, before end: StreamPosition) throws -> StreamPosition {
-        try boundary(before: end) { $0.timelineTime ?? .zero >= time }
+        try boundary(before: end) { header, _ in header.timelineTime ?? .zero >= time }
+    }
+
+    /// Returns the position after the imported events whose `importOrder` is at most `order`.
+    func boundary(
+        afterImportOrder order: UInt64,
+        before end: StreamPosition
+    ) throws -> StreamPosition {
+        try boundary(before: end) { _, position in
+            try reader.event(at: position, in: room)?.event.importOrder ?? .max > order
+        }
     }
 
     /// Finds the first position from which all events satisfy `isLater`, by binary search.
     fileprivate func boundary(
         before end: StreamPosition,
-        _ isLater: (EventHeaderView) -> Bool
+        _ isLater: (EventHeaderView, StreamPosition) throws -> Bool
     ) throws -> StreamPosition {
         var (lower, upper) = (StreamPosition.zero, end)
         while lower < upper {
             let middle = StreamPosition(lower.raw + (upper.raw - lower.raw) / 2)
             var earlier: StreamPosition?
-            try timeline(from: middle, to: upper, reverse: false) {
-                if $0.header.map(isLater) != true { earlier = $0.position }
+            try timeline(from: middle, to: upper, reverse: false) { event in
+                let position = event.position
+                if try event.header.map({ try isLater($0, position) }) != true {
+                    earlier = position
+                }
                 return false
             }
             if let earlier { lower = earlier.next } else { upper = middle }

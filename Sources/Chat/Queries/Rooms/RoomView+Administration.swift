@@ -76,7 +76,7 @@ extension RoomView {
             let event = try view.rows(of: roomID)?.currentState("m.room.avatar"),
             let url = try JSONDocument(parsing: event.content).root["url"]?.string
         else { return nil }
-        return view.mediaIDs(in: Array(url.utf8)).first.flatMap { MediaID($0.raw) }
+        return view.mediaIDs(in: Array(url.utf8)).max().flatMap { MediaID($0.raw) }
     }
 
     private func counts() throws -> RoomCounts { try rows.head(room)?.counts ?? RoomCounts() }

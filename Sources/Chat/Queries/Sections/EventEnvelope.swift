@@ -20,7 +20,9 @@ extension RoomRows {
 
     private func envelope(of rendered: RenderedEvent, _ key: SigningKey) throws -> [UInt8] {
         let index = StreamPosition(rendered.position)
-        guard let event = try reader.event(at: index, in: room)?.event, let version else {
+        guard let event = try reader.event(at: index, in: room)?.event, let version,
+            event.importOrder == nil
+        else {
             return []
         }
         func list(_ ids: [EventID]) -> JSONValue { .array(ids.map { .string($0.raw) }) }

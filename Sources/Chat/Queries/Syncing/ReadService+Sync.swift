@@ -265,6 +265,7 @@ extension ReadService {
         case .token(let token):
             token.timelineNumber == settings.timelineNumber ? SincePosition(token) : nil
         case .otherVersion: nil
+        case .invalid where synapseToken(since) != nil: nil
         case .invalid:
             throw MatrixError.invalidParam(
                 "Invalid since parameter: not a sync token from this server"
@@ -279,6 +280,7 @@ extension ReadService {
         case .position(let known):
             known.stream.timelineNumber == settings.timelineNumber ? SincePosition(known) : nil
         case .otherVersion: nil
+        case .unknown where synapseToken(position) != nil: nil
         case .unknown:
             throw MatrixError(
                 .unknownPosition,

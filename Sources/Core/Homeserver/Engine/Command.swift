@@ -182,6 +182,10 @@ package struct Command: Hashable, Sendable {
         case resumeExpiry(ResumeExpiry)
         case expireEvents(ExpireEvents)
         case sweepRows(SweepRows)
+        // Import
+        case advanceImport(AdvanceImport)
+        case importAccountItems(ImportAccountItems)
+        indirect case importEvents(ImportEvents)
         // Log benchmark
         case appendRecord(AppendRecord)
         #if TEST_FEATURE_LEVEL
@@ -336,6 +340,9 @@ extension Command.Action {
         case .resumeExpiry(let command): command
         case .expireEvents(let command): command
         case .sweepRows(let command): command
+        case .advanceImport(let command): command
+        case .importAccountItems(let command): command
+        case .importEvents(let command): command
         case .appendRecord(let command): command
         #if TEST_FEATURE_LEVEL
         case .setTestMarker(let command): command
@@ -513,6 +520,9 @@ extension Command.Action {
         case ResumeExpiry.kind: self = .resumeExpiry(try .read(version, from: &reader))
         case ExpireEvents.kind: self = .expireEvents(try .read(version, from: &reader))
         case SweepRows.kind: self = .sweepRows(try .read(version, from: &reader))
+        case AdvanceImport.kind: self = .advanceImport(try .read(version, from: &reader))
+        case ImportAccountItems.kind: self = .importAccountItems(try .read(version, from: &reader))
+        case ImportEvents.kind: self = .importEvents(try .read(version, from: &reader))
         case AppendRecord.kind: self = .appendRecord(try .read(version, from: &reader))
         #if TEST_FEATURE_LEVEL
         case SetTestMarker.kind: self = .setTestMarker(try .read(version, from: &reader))

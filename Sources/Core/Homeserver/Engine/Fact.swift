@@ -134,6 +134,8 @@ package enum Fact: Sendable, Hashable {
     case integrationSet(IntegrationSet)
     case agentsStopSet(AgentsStopSet)
     case spellingReserved(SpellingReserved)
+    case importState(ImportState)
+    case tokenImported(TokenImported)
     case accountHome(AccountHome)
     case membershipForwarded(MembershipForwarded)
     // Retention
@@ -274,6 +276,8 @@ package enum Fact: Sendable, Hashable {
         case .featureLevelSet(let fact): fact
         case .integrationSet(let fact): fact
         case .agentsStopSet(let fact): fact
+        case .importState(let fact): fact
+        case .tokenImported(let fact): fact
         case .spellingReserved(let fact): fact
         case .accountHome(let fact): fact
         case .membershipForwarded(let fact): fact
@@ -438,6 +442,8 @@ package enum Fact: Sendable, Hashable {
         case StopLeaseSet.kind: self = .stopLeaseSet(try read(version, &reader))
         case FeatureLevelSet.kind: self = .featureLevelSet(try read(version, &reader))
         case IntegrationSet.kind: self = .integrationSet(try read(version, &reader))
+        case ImportState.kind: self = .importState(try read(version, &reader))
+        case TokenImported.kind: self = .tokenImported(try read(version, &reader))
         case SpellingReserved.kind: self = .spellingReserved(try read(version, &reader))
         case AccountHome.kind: self = .accountHome(try read(version, &reader))
         case MembershipForwarded.kind: self = .membershipForwarded(try read(version, &reader))

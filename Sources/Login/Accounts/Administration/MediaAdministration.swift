@@ -25,7 +25,10 @@ package struct MediaAdministration: Sendable {
     package func quarantine(_ uri: String, _ isQuarantined: Bool) async throws {
         let id = try await id(of: uri)
         let command = QuarantineMedia(mediaID: id.text, isQuarantined: isQuarantined)
-        _ = try await gateway.perform(.quarantineMedia(command), in: id.partition)
+        guard let partition = try await gateway.reading.partition(ofMedia: id) else {
+            throw MatrixError.noMedia
+        }
+        _ = try await gateway.perform(.quarantineMedia(command), in: partition)
     }
 
     /// Removes a file from every node and every backup.

@@ -83,12 +83,12 @@ extension AccountCall {
         return (tokens, command, !known.isEmpty && !isFamiliar)
     }
 
-    /// Parses `name` or `@name:server` as a local user ID with a lower-case localpart. Returns nil
-    /// for an invalid ID or one of another server.
+    /// Parses `name` or `@name:server` as a local user ID. The localpart is in lower case, unless
+    /// an account has another spelling. Returns nil for an invalid ID or one of another server.
     package func localUser(_ name: String) -> UserID? {
         if let resolvedName, resolvedName.name == name { return resolvedName.user }
         let text = name.hasPrefix("@") ? name : "@\(name):\(settings.serverName)"
         guard let id = UserID(text), id.serverName == settings.serverName else { return nil }
-        return id.lowercased
+        return (try? gateway.reading.localView().spelling(of: id.lowercased)) ?? id.lowercased
     }
 }

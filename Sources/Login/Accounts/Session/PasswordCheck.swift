@@ -86,6 +86,9 @@ extension AccountCall {
         let result = try await accounts.passwords.check(password, against: stored, from: site)
         // No password matches a deactivated account, because deactivation removed its credentials.
         guard let account, case .correct(let isStale) = result, try suffices(account) else {
+            if let cost = try? gateway.reading.importState()?.bcryptCost, cost > 0 {
+                try await accounts.passwords.padFailure(against: stored, to: cost, from: site)
+            }
             throw MatrixError.wrongPassword
         }
         gateway.refund(guess)

@@ -15,6 +15,7 @@ extension AccountService {
     ///
     /// - Throws: `M_UNKNOWN_TOKEN` only if the device is logged out or its session has expired.
     package func refreshedTokens(_ text: String) async throws -> DeviceTokens {
+        let text = try await translatingImported(text)
         guard let token = gateway.parseRefreshableToken(text, .refresh),
             let owner = try await gateway.reading.latestSession(token.mac, in: token.partition)
         else { throw try await gateway.refusal(ofUnknown: text, as: .refresh) }
@@ -75,6 +76,18 @@ extension AccountService {
             refresh: next,
             parent: token.generation
         )
+    }
+
+    /// Returns the translation of an imported refresh token, or any other text unchanged.
+    private func translatingImported(_ text: String) async throws -> String {
+        guard AccessToken.partition(of: text, .refresh) == nil else { return text }
+        // A node that has just joined may not have applied the import yet.
+        if try gateway.reading.importState()?.isOpen != false {
+            _ = try await gateway.reading.latest(in: PartitionID.control)
+        }
+        guard let (token, expiry) = try gateway.importedTokens.lookUp(text) else { return text }
+        guard gateway.time < expiry else { throw MatrixError.sessionExpired }
+        return token
     }
 
     /// The ways in which a refresh token can be reused. The raw values appear in the audit log.

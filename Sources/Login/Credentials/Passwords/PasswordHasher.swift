@@ -99,6 +99,12 @@ package final class PasswordHasher: Sendable {
         against stored: String?,
         from source: String
     ) async throws -> VerificationResult {
+        if let imported = stored.flatMap(BcryptHash.init(stored:)) {
+            let isCorrect = try await run(for: source) {
+                imported.matches(Self.bytes(of: password))
+            }
+            return isCorrect ? .correct(isStale: true) : .incorrect
+        }
         let text = stored ?? decoy
         let pepper = Pepper(id: Self.keyGeneration(of: text) + 1, secret: self.pepper)
         let result = try await run(for: source) { [cost, pepper] in
@@ -113,6 +119,24 @@ package final class PasswordHasher: Sendable {
         case .correct(let isStale): return stored == nil ? .incorrect : .correct(isStale: isStale)
         case .incorrect, .unreadable: return .incorrect
         case .failed: throw Failed()
+        }
+    }
+
+    /// Completes a failed check to one Argon2id hash and one bcrypt hash of `bcryptCost`, so that
+    /// the response time does not reveal which accounts have an imported password.
+    ///
+    /// - Parameter stored: The hash that `check` has received.
+    package func padFailure(
+        against stored: String?,
+        to bcryptCost: UInt8,
+        from source: String
+    ) async throws {
+        let spent = stored.flatMap(BcryptHash.init(stored:))?.cost
+        // Each cost doubles the work, so the costs from `spent` add up to the difference.
+        let costs = spent.map { Array(min($0, bcryptCost)..<bcryptCost) } ?? [bcryptCost]
+        try await run(for: source) { [decoy] in
+            if spent != nil { _ = PasswordHash.verify([], against: decoy) }
+            for cost in costs { _ = BcryptHash.decoy(cost: cost)?.matches([]) }
         }
     }
 

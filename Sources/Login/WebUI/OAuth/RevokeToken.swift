@@ -25,9 +25,10 @@ extension Endpoint {
             if let (id, userID) = try await AgentGrantStore(gateway).parseAgentToken(text) {
                 try await call.revokeGrant(id, of: userID)
             }
+            let token = try gateway.importedTokens.lookUp(text)?.token ?? text
             let known =
-                gateway.parseRefreshableToken(text, .refresh).map { ($0.mac, $0.partition) }
-                ?? (try? gateway.mac(of: text)).map { ($0.bytes, $0.partition) }
+                gateway.parseRefreshableToken(token, .refresh).map { ($0.mac, $0.partition) }
+                ?? (try? gateway.mac(of: token)).map { ($0.bytes, $0.partition) }
             // Revoking a token that is already invalid succeeds.
             if let (mac, partition) = known,
                 let owner = try await gateway.reading.latestSession(mac, in: partition)

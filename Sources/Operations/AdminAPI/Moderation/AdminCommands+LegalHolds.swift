@@ -121,7 +121,8 @@ extension AdminCommands {
             }
             guard isIssued else { throw refusal }
         }
-        if let id = MediaID(parts.first ?? "") {
+        // The scope of a page starts with a position, which is also a valid ID of an imported file.
+        if let id = MediaID(parts.first ?? ""), parts.count > 2 || id.partitionHint != nil {
             return try readFile(id, from: Int(max(0, request.from)))
         }
         let suffix = parts.count > 1 ? "~" + export : ""

@@ -102,7 +102,7 @@ package struct RestoreCluster {
         print(AdminReply.result(result).line)
     }
 
-    private func readKey() throws -> RecoveryFile {
+    func readKey() throws -> RecoveryFile {
         let text: String?
         do { text = try RecoveryFile.text(at: recoveryFile) } catch {
             throw StartFailure(.snapshotKey, "\(error)")

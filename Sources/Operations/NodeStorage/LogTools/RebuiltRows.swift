@@ -12,6 +12,8 @@ package import RocksKeyValue
 /// A state store that is rebuilt in an empty store from Raft snapshots and log entries.
 package struct RebuiltRows {
     private static let entriesPerBatch = 512
+    /// The size at which a batch ends early. One entry of an import holds hundreds of events.
+    private static let batchBytes = 4 << 20
 
     private let store: RocksKeyValueStore
     private let spaces: RowSpaces
@@ -130,7 +132,8 @@ package struct RebuiltRows {
         while next <= end {
             let last = min(next.advanced(by: Self.entriesPerBatch - 1), end)
             var inputs: [ApplyInput] = []
-            while next <= last {
+            var bytes = 0
+            while next <= last, bytes < Self.batchBytes {
                 let record =
                     isForKeys
                     ? try found.recordOrBlank(at: next, behind: before)
@@ -138,11 +141,12 @@ package struct RebuiltRows {
                 var input = try ApplyInput(record)
                 if isForKeys { input.controlChange = nil }
                 inputs.append(input)
+                bytes += record.byteSize
                 before = record
                 next = next.next
             }
             try apply(inputs, of: partition)
-            try progress(last, end)
+            try progress(LogIndex(next.raw - 1), end)
         }
     }
 

@@ -67,7 +67,7 @@ struct SnapshotExport: ParsableCommand {
         )
         do {
             let draft = try FileDraft(new: request.file)
-            let response = try node.call(\.snapshotExport, request, outputFile: draft.descriptor)
+            let response = try node.call(\.snapshotExport, request, passedFile: draft.descriptor)
             // A node of an older version ignores the descriptor.
             guard try draft.size() >= response.sizeBytes else {
                 throw Outcome.incompleteResponse("the node did not write to \(request.file)")

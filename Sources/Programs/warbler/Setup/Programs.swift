@@ -2,14 +2,15 @@ import AdminProtocol
 import Glibc
 import Platform
 
-/// The installed copies of `warbler`, `warblerd` and the guides.
+/// The installed copies of the programs and the guides.
 ///
 /// A server never runs from a checkout. The service user may have no access to it, and a later
 /// build must not upgrade the server by accident.
 enum Programs {
     /// The systemd unit of an installation from source.
     static let copiedUnit = "/usr/local/lib/systemd/system/warbler.service"
-    private static let names = ["warblerd", "warbler"]
+    /// The programs. The last one is optional, because only an import needs it.
+    private static let names = ["warblerd", "warbler", "warbler-convert"]
     private static let previousSuffix = ".previous"
     private static let origin = parent(of: OfflineNode.daemonPath)
 
@@ -66,7 +67,7 @@ enum Programs {
                 try runTool(["cp", "--archive", "--link", path, path + previousSuffix])
             }
         }
-        for name in names {
+        for name in names where name != names.last || exists("\(origin)/\(name)") {
             try runTool(["install", "--compare", "--mode=755", "\(origin)/\(name)", target])
         }
         try installGuides(in: Guide.directory(forProgramsIn: target))

@@ -100,6 +100,8 @@ package enum Table: UInt8, Sendable, CaseIterable {
     case expiryPause = 0xD4
     case alertSilences = 0xBA
     case policy = 0x66
+    case importState = 0x6A
+    case importedToken = 0x6B
     case integration = 0xE0
     case agentsStopped = 0xE1
     case role = 0xA0

@@ -472,6 +472,9 @@ package struct CommandCatalogue: Sendable {
     package let snapshotExport = AdminCommand<SnapshotRequest, SnapshotResponse>(
         "snapshot.export", .exportData, .write(Text("Export snapshot")),
         effect: .disclosesContent(), about: [.argument("file")], audited: ["to"])
+    package let archiveImport = AdminCommand<ImportRequest, ImportResponse>(
+        "archive.import", .exportData, .write(Text("Import archive")), effect: .nonDestructive,
+        about: [.user("owner")], audited: ["check", "rehearsal"])
 
     package let clusterStatus = AdminCommand<ClusterStatusRequest, ClusterStatusResponse>(
         "cluster.status", .readCluster, .unaudited, effect: .readOnly)

@@ -274,7 +274,7 @@ package struct DrillResultRequest: Codable, Sendable {
 }
 
 /// The arguments of `snapshot.export`. `recipient` is a public key in hexadecimal, and `to` is an
-/// optional point in time (UTC). The node writes to `AdminRequest.outputFile`, and uses `file` only
+/// optional point in time (UTC). The node writes to `AdminRequest.passedFile`, and uses `file` only
 /// as a name in its response and errors.
 package struct SnapshotRequest: Codable, Sendable {
     package let file: String

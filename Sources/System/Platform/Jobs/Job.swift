@@ -29,7 +29,7 @@ package struct Job: Sendable {
     let nodes: Nodes
     let executor: Executor
     let stopTimeout: Duration?
-    let work: @Sendable (JobRun) throws -> Void
+    private(set) var work: @Sendable (JobRun) throws -> Void
     let logFailure: (@Sendable (any Error) -> Void)?
     let finish: @Sendable () -> Void
 
@@ -63,6 +63,13 @@ package struct Job: Sendable {
         self.work = work
         self.logFailure = logFailure
         self.finish = finish
+    }
+
+    /// Returns a job whose runs do nothing while `isPaused` returns true.
+    package func paused(while isPaused: @escaping @Sendable () -> Bool) -> Job {
+        var job = self
+        job.work = { [work] run in if !isPaused() { try work(run) } }
+        return job
     }
 }
 

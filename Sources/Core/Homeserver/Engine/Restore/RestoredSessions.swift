@@ -79,7 +79,7 @@ struct RestoredSessions {
             .deliveryCursor, .setAsideEvent, .alias, .aliasOfRoom, .externalAccount, .wrappedKey,
             .keyAllocation, .keyErasure, .serverKeyGeneration, .node, .joinToken, .backupPlan,
             .backupWindow, .backupDrill, .earlierDrills, .mediaStore, .restoration, .placement,
-            .featureLevel, .regionRecovery, .restart,
+            .featureLevel, .regionRecovery, .restart, .importState, .importedToken,
             .stopLease, .queuedEmail, .inviteeKey, .emailCharges, .userSpelling, .accountHome,
             .retentionPolicy, .expiryPause, .alertSilences, .integration, .agentsStopped, .role,
             .approval, .invitation, .serviceToken, .ipRuleSet, .pendingRuleChange, .cliLoginCode,

@@ -29,9 +29,6 @@ package struct BackUpKeys: UserCommand {
     /// The maximum number of keys in one command, chosen so that one iteration of the Raft
     /// scheduler does not noticeably delay other work.
     package static let keysMax = 100
-    /// The maximum number of keys in one backup. Expect one session per device per week in each
-    /// encrypted room.
-    package static let countMax: UInt64 = 50_000
 
     package var userID: UserID
     package var version: UInt64
@@ -80,6 +77,7 @@ package struct BackUpKeys: UserCommand {
             // accepted.
             var changed: [Key] = []
             var added: UInt64 = 0
+            let countMax = decider.limits.backedUpKeys
             for key in keys {
                 let stored = try decider.rows.backedUpKey(of: userID, version, key.id)
                 guard let row = key.row else {
@@ -90,9 +88,9 @@ package struct BackUpKeys: UserCommand {
                 if stored == nil {
                     added += 1
                     // A full backup still accepts better keys and removals.
-                    guard count + added <= Self.countMax else {
+                    guard count + added <= countMax else {
                         return .rejected(
-                            .limitReached("A key backup may contain at most \(Self.countMax) keys")
+                            .limitReached("A key backup may contain at most \(countMax) keys")
                         )
                     }
                 }

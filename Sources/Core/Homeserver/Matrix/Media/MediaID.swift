@@ -3,15 +3,16 @@ package import Primitives
 
 /// The ID of an uploaded file, as in `mxc://SERVER/ID`.
 ///
-/// The ID is 18 bytes in base64url: the partition of the owner's account, followed by random bytes
-/// that make it unguessable.
+/// An ID of this server is 18 bytes in base64url: the partition of the owner's account, followed by
+/// random bytes that make it unguessable. An imported file keeps its ID, which names no partition.
+/// `ReadService.partition(ofMedia:)` locates both.
 package struct MediaID: Hashable, Sendable {
     package static let randomCount = 16
+    /// The length of an ID of this server.
     package static let textCount = 24
+    package static let textCountMax = 255
 
     package let text: String
-    /// The partition of the owner's account.
-    package let partition: PartitionID
 
     /// - Parameter random: 16 fresh random bytes.
     package init(in partition: PartitionID, random: [UInt8]) {
@@ -20,25 +21,38 @@ package struct MediaID: Hashable, Sendable {
         writer.u16(partition.raw)
         writer.raw(random)
         text = Base64.encode(writer.bytes, urlSafe: true)
-        self.partition = partition
-    }
-
-    /// The first half of the ID, followed by `...`. It identifies the file to an administrator, but
-    /// lacks 72 of the random bits that a download needs.
-    package var abbreviation: String { "\(text.prefix(Self.textCount / 2))..." }
-
-    /// Returns the lowest ID with an abbreviation, or nil if the text is not an abbreviation.
-    package static func first(abbreviatedAs text: String) -> MediaID? {
-        guard text.hasSuffix("...") else { return nil }
-        return MediaID(String(text.dropLast(3)) + String(repeating: "-", count: textCount / 2))
     }
 
     /// Parses an ID. Returns nil if the text is not a valid media ID.
     package init?(_ text: String) {
-        guard text.utf8.count == Self.textCount,
-            let bytes = Base64.decode(text.utf8, urlSafe: true), bytes.count == 2 + Self.randomCount
+        guard (1...Self.textCountMax).contains(text.utf8.count), text.utf8.allSatisfy(Self.allows)
         else { return nil }
         self.text = text
-        partition = PartitionID(UInt16(bytes[0]) << 8 | UInt16(bytes[1]))
+    }
+
+    /// Returns whether an ID can contain a byte, which must be a letter, a digit, `-` or `_`.
+    package static func allows(_ byte: UInt8) -> Bool {
+        (0x61...0x7A).contains(byte | 0x20) || (0x30...0x39).contains(byte) || byte == 0x2D
+            || byte == 0x5F
+    }
+
+    /// The partition that the ID names, if it has the form of this server's IDs. An imported ID can
+    /// have that form by chance.
+    package var partitionHint: PartitionID? {
+        guard text.utf8.count == Self.textCount, let bytes = Base64.decode(text.utf8, urlSafe: true)
+        else { return nil }
+        return PartitionID(UInt16(bytes[0]) << 8 | UInt16(bytes[1]))
+    }
+
+    /// The first half of the ID, followed by `...`. It identifies the file to an administrator, but
+    /// lacks 72 of the random bits that a download needs.
+    package var abbreviation: String { "\(text.prefix(text.utf8.count / 2))..." }
+
+    /// Returns the lowest ID with an abbreviation, or nil if the text is not an abbreviation.
+    package static func first(abbreviatedAs text: String) -> MediaID? {
+        guard text.hasSuffix("...") else { return nil }
+        return MediaID(
+            String(text.dropLast(3)) + String(repeating: "-", count: text.utf8.count - 3)
+        )
     }
 }

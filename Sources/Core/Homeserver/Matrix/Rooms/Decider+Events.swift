@@ -117,7 +117,7 @@ extension Decider {
             return .failure(.rejected(MatrixError(error)))
         }
         var event: StoredEvent
-        switch seal(pdu, draft, author, head) {
+        switch seal(StoredEvent(pdu, draft, by: author), salt: pdu.salt, in: head) {
         case .failure(let refusal): return .failure(refusal)
         case .success(let sealed): event = sealed
         }
@@ -281,25 +281,27 @@ extension Decider {
     }
 
     /// Encrypts the content of an event and returns its stored form.
-    private mutating func seal(
-        _ pdu: PDU,
-        _ draft: EventIntent,
-        _ author: EventAuthor,
-        _ head: RoomHead
+    ///
+    /// - Parameter draft: The event with its whole content in `clear`.
+    mutating func seal(
+        _ draft: StoredEvent,
+        salt: [UInt8],
+        in head: RoomHead
     ) -> Result<StoredEvent, Refusal> {
         let parts = ContentParts(
             type: draft.type,
-            sender: author.sender,
+            sender: draft.sender,
             stateKey: draft.stateKey,
-            content: pdu.content,
+            content: draft.clear,
             in: head.version
         )
         // Users must be able to leave a room even if its key is gone.
         var isLeave: Bool {
             draft.type == "m.room.member" && Membership(ofContent: parts.clear[...]) == .leave
         }
-        var senderSealed: [UInt8] = []
-        switch contentKey(room: head.keyID, user: author.senderKeyID) {
+        var event = draft
+        event.clear = parts.clear
+        switch contentKey(room: head.keyID, user: draft.senderKeyID) {
         case .absent: return .failure(.parked)
         case .lost:
             if case .lost = keys.key(head.keyID), !isLeave {
@@ -315,57 +317,60 @@ extension Decider {
             }
         // The sender was erased, so only the content that survives a redaction is stored.
         case .found(let key):
-            senderSealed = ContentSealer.seal(
-                pdu.salt + parts.sender,
+            event.senderSealed = ContentSealer.seal(
+                salt + parts.sender,
                 for: ContentBinding(
-                    room: pdu.roomID.raw,
-                    event: pdu.eventID.raw,
-                    type: pdu.type,
+                    room: head.roomID.raw,
+                    event: draft.eventID.raw,
+                    type: draft.type.raw,
                     schema: SealedSchema.sender
                 ),
                 with: key
             )
         }
-        var subjectSealed: [UInt8] = []
-        if !parts.subject.isEmpty, let subject = draft.subject {
-            switch contentKey(room: head.keyID, user: subject.keyID) {
+        if !parts.subject.isEmpty, draft.subjectKeyID != 0 {
+            switch contentKey(room: head.keyID, user: draft.subjectKeyID) {
             case .absent: return .failure(.parked)
             case .destroyed, .lost: break
             case .found(let key):
-                subjectSealed = ContentSealer.seal(
+                event.subjectSealed = ContentSealer.seal(
                     parts.subject,
                     for: ContentBinding(
-                        room: pdu.roomID.raw,
-                        event: pdu.eventID.raw,
-                        type: pdu.type,
+                        room: head.roomID.raw,
+                        event: draft.eventID.raw,
+                        type: draft.type.raw,
                         schema: SealedSchema.subject
                     ),
                     with: key
                 )
             }
         }
-        return .success(
-            StoredEvent(
-                eventID: pdu.eventID,
-                type: draft.type,
-                stateKey: draft.stateKey,
-                sender: pdu.sender,
-                originServerTimestamp: WallTime(milliseconds: UInt64(pdu.originServerTimestamp)),
-                depth: UInt64(pdu.depth),
-                previousEvents: pdu.prevEvents,
-                authEvents: pdu.authEvents,
-                contentHash: pdu.contentHash,
-                clear: parts.clear,
-                senderSealed: senderSealed,
-                senderKeyID: author.senderKeyID,
-                subjectSealed: subjectSealed,
-                subjectKeyID: draft.subject?.keyID ?? 0,
-                relation: draft.relation,
-                redacts: draft.redacts,
-                device: author.deviceID,
-                transactionID: author.transactionID,
-                contentSize: UInt32(pdu.content.count)
-            )
+        return .success(event)
+    }
+}
+
+extension StoredEvent {
+    /// Creates an event whose content is not encrypted yet.
+    fileprivate init(_ pdu: PDU, _ draft: EventIntent, by author: EventAuthor) {
+        self.init(
+            eventID: pdu.eventID,
+            type: draft.type,
+            stateKey: draft.stateKey,
+            sender: pdu.sender,
+            originServerTimestamp: WallTime(milliseconds: UInt64(pdu.originServerTimestamp)),
+            depth: UInt64(pdu.depth),
+            previousEvents: pdu.prevEvents,
+            authEvents: pdu.authEvents,
+            contentHash: pdu.contentHash,
+            clear: pdu.content,
+            senderSealed: [],
+            senderKeyID: author.senderKeyID,
+            subjectKeyID: draft.subject?.keyID ?? 0,
+            relation: draft.relation,
+            redacts: draft.redacts,
+            device: author.deviceID,
+            transactionID: author.transactionID,
+            contentSize: UInt32(pdu.content.count)
         )
     }
 }

@@ -29,7 +29,7 @@ package struct StoredEvent: Hashable, Sendable {
     package var depth: UInt64
     package var previousEvents: [EventID]
     package var authEvents: [EventID]
-    /// SHA-256 of the event without hashes and signatures.
+    /// SHA-256 of the event without hashes and signatures. See also `importOrder`.
     package var contentHash: [UInt8]
     /// The unencrypted content that authorisation needs, as a JSON object. It is `{}` if there is
     /// none.

@@ -47,14 +47,19 @@ package struct TimelineClock: Sendable {
         isSorted = event.arrival == nil
     }
 
+    /// Returns the time that the next event has in the timeline if it is received at `time`.
+    func timelineTime(for time: WallTime) -> WallTime {
+        // Paging scans events with equal times, so the time advances while the clock is behind.
+        time < last ? last.adding(milliseconds: 1) : time
+    }
+
     /// Returns the arrival of the next event, whose timestamp must not be later than `receivedAt`.
     package func arrival(
         of event: StoredEvent,
         receivedAt: WallTime,
         logTime: WallTime? = nil
     ) -> Arrival? {
-        // Paging scans events with equal times, so the time advances while the clock is behind.
-        let time = receivedAt < last ? last.adding(milliseconds: 1) : receivedAt
+        let time = timelineTime(for: receivedAt)
         let isBehind = logTime ?? .zero > receivedAt.adding(milliseconds: Self.skewMaxMilliseconds)
         if isSorted, !isBehind, time == event.originServerTimestamp { return nil }
         return Arrival(

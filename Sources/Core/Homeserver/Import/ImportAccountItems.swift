@@ -1,0 +1,105 @@
+import Encryption
+package import MatrixModel
+package import Primitives
+import Projections
+
+/// A command that stores imported data of one account with its original times, IDs and versions.
+/// No quota applies.
+package struct ImportAccountItems: UserCommand {
+    package static var kind: UInt8 { 243 }
+    package static var introduced: FeatureLevel { .integrations }
+
+    package var userID: UserID
+    /// The facts to append, with plaintext in their encrypted fields. If the first fact creates the
+    /// account, the leader assigns the key ID.
+    package var drafts: [Fact]
+
+    package init(of userID: UserID, drafts: [Fact]) {
+        (self.userID, self.drafts) = (userID, drafts)
+    }
+
+    package func encode(into writer: inout ByteWriter) {
+        writer.string(userID)
+        writer.blob(EntryBody.encode(drafts))
+    }
+
+    package init(from reader: inout ByteReader) throws(DecodeError) {
+        userID = try reader.string()
+        drafts = try EntryBody.decode(reader.blob())
+    }
+
+    package var scopes: [ByteString] { [ByteString(userID)] }
+
+    package func decide(in decider: inout Decider, _ context: DecisionContext) throws -> Decision {
+        func append(in decider: inout Decider, _ key: UserKey) -> Decision {
+            let facts = drafts.compactMap { fact(from: $0, in: &decider, key) }
+            return facts.count == drafts.count
+                ? .append(facts, .done) : .rejected(.forbidden("This data cannot be imported"))
+        }
+        guard case .accountCreated? = drafts.first else {
+            return try decider.withKey(userID, append)
+        }
+        guard try decider.rows.account(userID) == nil else {
+            return .rejected(MatrixError(.userInUse, "User ID already taken"))
+        }
+        guard let key = try decider.keyForNewAccount(userID) else { return .parked }
+        return append(in: &decider, key)
+    }
+
+    /// Encrypts a draft. Returns nil for a kind of fact that an import does not create.
+    private func fact(from draft: Fact, in decider: inout Decider, _ key: UserKey) -> Fact? {
+        func encrypt(_ bytes: inout [UInt8], _ binding: ItemBinding) {
+            bytes = decider.encrypt(bytes, binding, key)
+        }
+        switch draft {
+        case .accountCreated(var fact):
+            fact.keyID = key.id.raw
+            encrypt(&fact.encryptedCredentials, .credentials(userID))
+            return .accountCreated(fact)
+        case .profileSet(var fact):
+            encrypt(&fact.ciphertext, .profile(userID))
+            return .profileSet(fact)
+        case .factorsSet(var fact):
+            encrypt(&fact.ciphertext, .factors(userID))
+            return .factorsSet(fact)
+        case .deviceAdded(var fact):
+            if !fact.sealedName.isEmpty {
+                encrypt(&fact.sealedName, .device(userID, fact.deviceID))
+            }
+            return .deviceAdded(fact)
+        case .dehydratedDeviceSet(var fact):
+            encrypt(&fact.sealedName, .device(userID, fact.deviceID))
+            encrypt(&fact.sealedData, .dehydratedDevice(userID))
+            return .dehydratedDeviceSet(fact)
+        case .keysBackedUp(var fact):
+            for (index, entry) in fact.keys.enumerated() {
+                guard var row = entry.row else { return nil }
+                encrypt(&row.data, .backedUpKey(userID, entry.id))
+                fact.keys[index].row = row
+            }
+            return .keysBackedUp(fact)
+        case .toDeviceSent(var fact):
+            let binding = ItemBinding.toDevice(userID, fact.type)
+            for index in fact.deliveries.indices {
+                encrypt(&fact.deliveries[index].sealed, binding)
+            }
+            return .toDeviceSent(fact)
+        case .accountDataSet(var fact):
+            encrypt(&fact.sealed, .accountData(userID, fact.roomID, fact.type))
+            return .accountDataSet(fact)
+        case .filterStored(var fact):
+            encrypt(&fact.sealed, .filter(userID, fact.filterID))
+            return .filterStored(fact)
+        case .pusherSet(var fact):
+            encrypt(&fact.sealed, .pusher(userID, fact.id))
+            return .pusherSet(fact)
+        case .mediaStored(var fact):
+            encrypt(&fact.sealed, .media(userID, fact.mediaID))
+            return .mediaStored(fact)
+        case .accountLocked, .deviceKeysUploaded, .keysClaimed, .crossSigningSet, .signaturesAdded,
+            .keyBackupSet, .mediaQuarantined:
+            return draft
+        default: return nil
+        }
+    }
+}
