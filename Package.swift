@@ -154,6 +154,7 @@ let package = Package(
     products: [
         .executable(name: "warblerd", targets: ["warblerd"]),
         .executable(name: "warbler", targets: ["warbler"]),
+        .executable(name: "warbler-convert", targets: ["warbler-convert"]),
         .executable(name: "warbler-sim", targets: ["warbler-sim"]),
     ],
     dependencies: [
@@ -294,6 +295,18 @@ let package = Package(
 
         // MARK: Programs
         plugin("Programs/EmbedCatalogues"),
+        effectful(
+            "Programs/SynapseImport",
+            ["ArchiveFormat", "CPostgres", "CSQLite", "Configuration", "MatrixRules"]
+        ),
+        effectful(
+            "Programs/TeamChatImport",
+            [
+                "ArchiveFormat", "CSQLite", "CZip", "MatrixRules", "MessageText", "Platform",
+                "Projections",
+            ]
+        ),
+        program("Programs/warbler-convert", ["SynapseImport", "TeamChatImport"]),
         pure("Programs/Simulator", ["Credentials", "Detectors", "Queries"]),
         program("Programs/warbler-sim", ["ArgumentParser", "Simulator"]),
         program(
@@ -315,13 +328,16 @@ let package = Package(
         library("CLibraries/CLDAP", linking: ["ldap", "lber"]),
         library("CLibraries/CLZ4", linking: ["lz4"]),
         library("CLibraries/CLibYAML", linking: ["yaml"]),
+        library("CLibraries/CPostgres", linking: ["pq"]),
         library("CLibraries/CQRCode", linking: ["qrencode"]),
         library("CLibraries/CRE2", linking: ["re2"]),
         library("CLibraries/CRocksDB", linking: ["rocksdb", "crypto"]),
+        library("CLibraries/CSQLite", linking: ["sqlite3"]),
         library("CLibraries/CSandbox", linking: ["seccomp"]),
         library("CLibraries/CMutex"),
         library("CLibraries/CSemaphore"),
         library("CLibraries/CStemmer", linking: ["stemmer"]),
+        library("CLibraries/CZip", linking: ["zip"]),
         library("CLibraries/CZlib", linking: ["z"]),
 
         // MARK: Test support

@@ -21,9 +21,13 @@ BUILD_PACKAGES=(git g++ librocksdb-dev libargon2-dev libssl-dev liblz4-dev zlib1
     qrencode libqrencode-dev libfido2-dev libseccomp-dev libyaml-dev libicu-dev libstemmer-dev
     libcmark-dev libre2-dev libcurl4-openssl-dev libcrypt-dev libvips-tools libxml2-utils)
 
-# The packages that the linters, the unit tests and the report need beyond the build.
+# The additional packages needed to build and run warbler-convert.
 # shellcheck disable=SC2034
-CHECK_PACKAGES=(python3 python3-venv shellcheck curl openssl)
+CONVERT_PACKAGES=(libpq-dev libsqlite3-dev libzip-dev curl)
+
+# The packages that the linters, the unit tests and the report need beyond the server's build.
+# shellcheck disable=SC2034
+CHECK_PACKAGES=("${CONVERT_PACKAGES[@]}" python3 python3-venv shellcheck openssl)
 
 # Prints the given Debian packages that are not installed.
 missing_packages() {

@@ -1,0 +1,42 @@
+import MatrixModel
+import Primitives
+
+/// A bounded queue that moves a message ahead of the events that overtook it in a fork.
+///
+/// Synapse derives the readers of a message from its own branch, and paginates by depth. In stream
+/// order, a user who joined concurrently could read the message, and a stored pagination token could
+/// skip it. State events keep their order.
+struct ReorderBuffer {
+    /// The number of events that a message can always move past.
+    private static let windowEvents = 256
+
+    private var events: [Event] = []
+
+    /// Adds the next event in stream order, and returns the events whose place is now final.
+    mutating func add(_ event: Event) -> [Event] {
+        var event = event
+        let index = earlierIndex(for: event)
+        if let index { event.order = events[index - 1].order }
+        events.insert(event, at: index ?? events.count)
+        return events.count < 2 * Self.windowEvents ? [] : remove(keeping: Self.windowEvents)
+    }
+
+    /// Removes and returns all but the newest `count` events.
+    mutating func remove(keeping count: Int) -> [Event] {
+        defer { events.removeFirst(events.count - count) }
+        return Array(events.dropLast(count))
+    }
+
+    private func earlierIndex(for event: Event) -> Int? {
+        guard event.slot == nil, !event.parents.isEmpty,
+            event.parents.allSatisfy({ parent in events.reversed().contains { $0.id == parent } })
+        else { return nil }
+        let required = event.parents + [event.redacts, event.relatesTo].compactMap { $0 }
+        guard let bound = events.lastIndex(where: { $0.isOutlier || required.contains($0.id) })
+        else { return nil }
+        // A corrective event has no parents, and belongs to no branch.
+        return events[(bound + 1)...].firstIndex {
+            !$0.parents.isEmpty && ($0.slot != nil || $0.depth > event.depth)
+        }
+    }
+}
