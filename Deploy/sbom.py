@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Usage: sbom.py cyclonedx|notices PROGRAMS
 
-Lists the third-party components of both programs for Deploy/package, either as a CycloneDX 1.6 software
+Lists the third-party components of the programs for Deploy/package, either as a CycloneDX 1.6 software
 bill of materials or as licence notices. The programs' symbols show which components are linked. The versions come
 from Package.resolved, the sources in .build/checkouts and the Swift toolchain that built the programs.
 """
@@ -15,6 +15,7 @@ from typing import NamedTuple
 
 ROOT = Path(__file__).resolve().parents[1]
 CHECKOUTS = ROOT / ".build/checkouts"
+PROGRAMS = ("warblerd", "warbler", "warbler-convert")
 SWIFT_LICENCE = "Apache-2.0 WITH Swift-exception"
 
 #: The licence of each Swift package, and a part of a symbol that only this package defines.
@@ -85,7 +86,7 @@ def candidates(symbols):
 
 def linked_components(programs):
     """Returns the statically linked components of each program."""
-    symbols = {name: run("nm", "--defined-only", "--no-sort", programs / name) for name in ("warblerd", "warbler")}
+    symbols = {name: run("nm", "--defined-only", "--no-sort", programs / name) for name in PROGRAMS}
     if not all(symbols.values()):
         sys.exit(f"The programs in {programs} have no symbols. Package them before you strip them.")
     known = list(candidates("".join(symbols.values())))

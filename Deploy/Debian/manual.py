@@ -1,14 +1,14 @@
 #!/usr/bin/env python3
 """Usage: manual.py PROGRAM SECTION VERSION
 
-Prints the manual page of warbler or warblerd, which it generates from the program's own help.
+Prints the manual page of a Warbler program, which it generates from the program's own help.
 """
 
 import json
 import subprocess
 import sys
 
-_SEE_ALSO = {"warbler": "warblerd (8)", "warblerd": "warbler (1)"}
+_SEE_ALSO = {"warbler": "warblerd (8)", "warblerd": "warbler (1)", "warbler-convert": "warbler (1)"}
 
 
 def escape(text):

@@ -12,6 +12,9 @@ from harness.prerequisites import unpacked_command, unpacked_file
 
 pytestmark = pytest.mark.ci
 
+PROGRAMS = ("warblerd", "warbler", "warbler-convert")
+CONVERTER_LIBRARIES = "libpq|libsqlite3|libzip"
+
 
 def _run(*command, **options):
     result = subprocess.run(command, capture_output=True, text=True, **options)
@@ -44,16 +47,17 @@ def _check_sbom(text):
     names = {component["name"] for component in json.loads(text)["components"]}
     assert names >= {"warblerd", "warbler", "swift-nio", "swift-crypto", "BoringSSL", "llhttp", "libcrypto.so.3"}
     assert any(name.startswith("libicuuc.so") for name in names)
-    assert names >= {"libstemmer.so.0d", "libcmark.so.0.30.2", "libre2.so.9", "libcurl.so.4"}
+    assert names >= {"libstemmer.so.0d", "libcmark.so.0.30.2", "libre2.so.9", "libcurl.so.4", "libcrypt.so.1"}
+    assert names >= {"warbler-convert", "libpq.so.5"}
     # The release build contains the Swift runtime, and the test build loads it.
     assert len(names & {"swift-runtime", "libswiftCore.so"}) == 1
-    assert ("ICU" in names) == ("icudt" in _run("nm", "--no-sort", binary("warblerd"), binary("warbler")))
+    assert ("ICU" in names) == ("icudt" in _run("nm", "--no-sort", *map(binary, PROGRAMS)))
 
 
 @pytest.mark.timeout(300)
 def test_packages_unit_and_sbom_are_valid(context):
     output, root = package(context.scratch / "output", "deb", "sbom"), context.scratch / "root"
-    assert _run("sha256sum", "--check", "SHA256SUMS", cwd=output).count(": OK") == 3
+    assert _run("sha256sum", "--check", "SHA256SUMS", cwd=output).count(": OK") == 4
     for file in output.glob("*.deb"):
         _run("dpkg-deb", "--extract", file, root)
 
@@ -61,6 +65,10 @@ def test_packages_unit_and_sbom_are_valid(context):
         assert _run(root / "usr/bin" / name, "--version") == _run(binary(name), "--version")
         assert "\\-\\-config" in _run("zcat", root / f"usr/share/man/man{section}/{name}.{section}.gz")
         _run("bash", "-n", root / "usr/share/bash-completion/completions" / name)
+    assert "synapse" in _run(root / "usr/bin/warbler-convert", "--help")
+    for name, expected in (("warbler", 0), ("warbler-cli", 0), ("warbler-import", 3)):
+        depends = _run("dpkg-deb", "--field", *output.glob(f"{name}_*.deb"), "Depends")
+        assert len(re.findall(CONVERTER_LIBRARIES, depends)) == expected, depends
     for name in ("warbler-alerts.yml", "Dashboards/overview.json"):
         shipped = root / "usr/share/warbler/monitoring" / name
         assert shipped.read_text() == (REPOSITORY / "Deploy/Monitoring" / name).read_text()
@@ -72,6 +80,12 @@ def test_packages_unit_and_sbom_are_valid(context):
     sbom = root / "usr/share/warbler/sbom/warbler.cdx.json"
     assert sbom.read_text() == next(output.glob("*.cdx.json")).read_text()
     _check_sbom(sbom.read_text())
+
+
+def test_only_the_converter_links_sql_and_zip_libraries():
+    for name in PROGRAMS:
+        needed = re.findall(f"NEEDED +({CONVERTER_LIBRARIES})", _run("objdump", "--private-headers", binary(name)))
+        assert len(needed) == (3 if name == "warbler-convert" else 0), (name, needed)
 
 
 def test_package_command_explains_its_usage_and_missing_programs(tmp_path):

@@ -87,3 +87,18 @@ def test_rewritten_configuration_gains_no_default_that_the_previous_release_coul
         ["server", "name", "presence", "listen", "address", "port", "keys", "rotation_days", *paths]
     )
     subprocess.run([binary("warbler"), "config", "check", file], check=True)
+
+
+def test_converter_is_installed_once_it_has_been_built_and_is_uninstalled(context):
+    checkout = Checkout(context)
+    context.cleanup.callback(checkout.run, "--stop")
+
+    def has_converter_after(*arguments):
+        done = checkout.run(*arguments)
+        assert done.returncode == 0, done.stdout + done.stderr
+        return (checkout.home / ".local/bin/warbler-convert").exists()
+
+    assert not has_converter_after("--listen", f"127.0.0.1:{free_port()}")
+    (checkout.root / ".build-server/warbler-convert").touch()
+    assert has_converter_after()
+    assert not has_converter_after("--uninstall")
