@@ -79,6 +79,7 @@ def test_logload_appends_to_three_nodes(server_programs, load_generators, contex
         "cluster slow",
         "backups ship sends",
         "media-store",
+        "import",
         "storage live",
         "storage expired",
         "search latency sends",

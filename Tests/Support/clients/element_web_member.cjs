@@ -26,6 +26,8 @@ async function main() {
     const request = { identifier, password, refresh_token: option === "--expiring" };
     const login = await sdk.createClient({ baseUrl }).login("m.login.password", request);
     const refreshes = {};
+    let recoveryKey;
+    let isSignedOut = false;
     const client = sdk.createClient({
         baseUrl,
         accessToken: login.access_token,
@@ -39,7 +41,9 @@ async function main() {
         deviceId: login.device_id,
         store: new sdk.MemoryStore(),
         cryptoStore: new sdk.MemoryCryptoStore(),
+        cryptoCallbacks: { getSecretStorageKey: async ({ keys }) => [Object.keys(keys)[0], recoveryKey] },
     });
+    client.on("Session.logged_out", () => (isSignedOut = true));
     await client.initCrypto();
     client.setGlobalErrorOnUnknownDevices(false);
     await client.startClient({ initialSyncLimit: 20, lazyLoadMembers: true });
@@ -53,6 +57,30 @@ async function main() {
         uploads: async (text) => (await client.uploadContent(text, { type: "text/plain" })).content_uri,
         sends: (room, text) => client.sendTextMessage(room, text),
         reads: (room, text) => until(() => events(room).some((event) => event.getContent().body === text)),
+        was_signed_out: () => isSignedOut,
+        is_verified: async () => {
+            await client.downloadKeys([login.user_id], true);
+            return client.checkDeviceTrust(login.user_id, login.device_id).isCrossSigningVerified();
+        },
+        enables_recovery: async () => {
+            const crypto = client.getCrypto();
+            const auth = { type: "m.login.password", identifier, password };
+            const key = await crypto.createRecoveryKeyFromPassphrase();
+            recoveryKey = key.privateKey;
+            await until(() => client.getStoredDevice(login.user_id, login.device_id));
+            await crypto.bootstrapCrossSigning({ authUploadDeviceSigningKeys: (upload) => upload(auth) });
+            await crypto.bootstrapSecretStorage({ createSecretStorageKey: async () => key, setupNewKeyBackup: true });
+            return [...recoveryKey];
+        },
+        recovers: async (key) => {
+            recoveryKey = Uint8Array.from(key);
+            await client.restoreKeyBackupWithSecretStorage(await client.getKeyBackupVersion());
+        },
+        scrolls_back: async (room) => {
+            const timeline = client.getRoom(room).getLiveTimeline();
+            while (await client.paginateEventTimeline(timeline, { backwards: true, limit: 15 }));
+        },
+        texts: (room) => events(room).flatMap((event) => event.getContent().body ?? []),
     };
     for await (const line of readline.createInterface({ input: process.stdin })) {
         const [step, ...values] = JSON.parse(line);

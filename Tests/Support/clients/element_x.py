@@ -15,15 +15,10 @@ import sys
 from pathlib import Path
 
 import matrix_sdk_python as sdk
-from element_x_screen import Screen, until
+from element_x_screen import Progress, Screen, until
 from matrix_sdk_python._generated.matrix_sdk_crypto import CollectStrategy
 
 FOLDER, PASSWORD, ANNA, ANNAS_URL, BEN, BENS_URL, PHONES_URL = sys.argv[1:8]
-
-
-class Progress(sdk.EnableRecoveryProgressListener):
-    def on_update(self, status):
-        pass
 
 
 class Device:

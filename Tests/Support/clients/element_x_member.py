@@ -1,9 +1,10 @@
 """A device with the engine of Element X that never joins or leaves a room by itself.
 
-    element_x_member.py FOLDER URL USER PASSWORD [--expiring | --unsigned]
+    element_x_member.py FOLDER URL USER PASSWORD [--expiring | --unsigned] [--reconnecting]
 
 Reads one step per line as a JSON array, and prints "done" and the result after each step. With --expiring, the device
-uses a refresh token. With --unsigned, it is a further device that the user does not verify.
+uses a refresh token. With --unsigned, it is a further device that the user does not verify. With --reconnecting,
+the engine resumes its sync after an outage.
 """
 
 import asyncio
@@ -13,9 +14,19 @@ import sys
 import urllib.request
 
 import matrix_sdk_python as sdk
-from element_x_screen import Screen, until
+from element_x_screen import OrderedScreen, Progress, Screen, until
 
 FOLDER, URL, USER, PASSWORD, *OPTIONS = sys.argv[1:]
+
+
+class Delegate(sdk.ClientDelegate):
+    is_signed_out = False
+
+    def did_receive_auth_error(self, is_soft_logout):
+        self.is_signed_out = True
+
+    def on_background_task_error_report(self, task_name, error):
+        print(task_name, error, flush=True)
 
 
 def expiring_session():
@@ -42,7 +53,11 @@ async def main():
         await client.restore_session(expiring_session())
     else:
         await client.login(USER, PASSWORD, "Element X", None)
-    syncs = await client.sync_service().finish()
+    delegate, open_rooms = Delegate(), {}
+    # The engine stops a callback when its handle is released.
+    handles = [client.set_delegate(delegate)]
+    service = client.sync_service()
+    syncs = await (service.with_offline_mode() if "--reconnecting" in OPTIONS else service).finish()
     await syncs.start()
     if "--unsigned" not in OPTIONS:
         state = client.encryption().verification_state
@@ -74,7 +89,35 @@ async def main():
     async def uploads(text):
         return await client.upload_media("text/plain", text.encode(), None)
 
-    steps = {step.__name__: step for step in (shows, sends, reads, token, rotates, uploads)}
+    async def was_signed_out():
+        return delegate.is_signed_out
+
+    async def is_verified():
+        return client.encryption().verification_state() == sdk.VerificationState.VERIFIED
+
+    async def enables_recovery():
+        return await client.encryption().enable_recovery(True, None, Progress())
+
+    async def recovers(key):
+        await client.encryption().recover(key)
+
+    async def keep_open(room):
+        if room not in open_rooms:
+            open_rooms[room] = timeline, screen = await client.get_room(room).timeline(), OrderedScreen()
+            handles.append(await timeline.add_listener(screen))
+        return open_rooms[room]
+
+    async def scrolls_back(room):
+        timeline, _ = await keep_open(room)
+        while not await timeline.paginate_backwards(15):
+            pass
+
+    async def texts(room):
+        _, screen = await keep_open(room)
+        return screen.texts()
+
+    steps = (shows, sends, reads, token, rotates, uploads, scrolls_back, texts)
+    steps = {step.__name__: step for step in (*steps, was_signed_out, is_verified, enables_recovery, recovers)}
     while line := await asyncio.to_thread(sys.stdin.readline):
         step, *values = json.loads(line)
         print("done", json.dumps(await steps[step](*values)), flush=True)

@@ -2,6 +2,7 @@
 
 import asyncio
 import os
+import re
 
 import matrix_sdk_python as sdk
 
@@ -19,6 +20,11 @@ async def until(what, holds, seconds=SECONDS):
     os._exit(1)
 
 
+class Progress(sdk.EnableRecoveryProgressListener):
+    def on_update(self, status):
+        pass
+
+
 class Screen(sdk.TimelineListener):
     """The visible timeline of a room."""
 
@@ -33,3 +39,25 @@ class Screen(sdk.TimelineListener):
 
     def shows(self, text):
         return any(text in item for item in list(self.items))
+
+
+class OrderedScreen(sdk.TimelineListener):
+    """A timeline that also applies removals and positions, so that it reveals gaps and duplicates."""
+
+    def __init__(self):
+        self.items = []
+
+    def on_update(self, diff):
+        for change in diff:
+            index, end = getattr(change, "index", 0), len(self.items)
+            start, stop = {
+                "APPEND": (end, end), "PUSH_BACK": (end, end), "PUSH_FRONT": (0, 0), "INSERT": (index, index),
+                "SET": (index, index + 1), "REMOVE": (index, index + 1), "POP_FRONT": (0, 1), "POP_BACK": (-1, end),
+                "CLEAR": (0, end), "RESET": (0, end), "TRUNCATE": (getattr(change, "length", 0), end),
+            }[type(change).__name__.partition(".")[2]]  # fmt: skip
+            items = [change.value] if hasattr(change, "value") else getattr(change, "values", [])
+            self.items[start:stop] = [str(event.content) if (event := item.as_event()) else "" for item in items]
+
+    def texts(self):
+        """Returns the decrypted messages, oldest first."""
+        return [found[1] for item in list(self.items) if (found := re.search("body=([^,]*)", item))]
