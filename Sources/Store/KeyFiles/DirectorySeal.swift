@@ -18,6 +18,9 @@ package final class DirectorySeal: Sendable {
         case peers
         case auditSpool = "unrecorded"
         case localLocks = "locks"
+
+        /// Whether the directory that a recovery builds takes over the file.
+        fileprivate var survivesRecovery: Bool { self != .peers }
     }
 
     /// A file that the node can do without. It has a MAC, but the seal does not store its version.
@@ -31,7 +34,7 @@ package final class DirectorySeal: Sendable {
         var record: SealRecord
         var authenticator: FileAuthenticator
         var log: (any KeyValueStore)?
-        /// The seal of the directory that has taken over all files except `peers`.
+        /// The seal of the directory that has taken over the files that survive a recovery.
         var successor: DirectorySeal?
     }
 
@@ -75,7 +78,7 @@ package final class DirectorySeal: Sendable {
     /// - Throws: `E-NODE-TAMPERED` if the file is not as this node last wrote it.
     package func read(_ file: File) throws -> [UInt8]? {
         try state.withLock { state in
-            if file != .peers, let next = state.successor { return try next.read(file) }
+            if file.survivesRecovery, let next = state.successor { return try next.read(file) }
             return try read(file, acceptedBy: state.record)
         }
     }
@@ -93,7 +96,9 @@ package final class DirectorySeal: Sendable {
     /// old or its new contents, and both are accepted.
     package func write(_ bytes: [UInt8]?, to file: File) throws {
         try state.withLock { state in
-            if file != .peers, let next = state.successor { return try next.write(bytes, to: file) }
+            if file.survivesRecovery, let next = state.successor {
+                return try next.write(bytes, to: file)
+            }
             let path = path(file.rawValue)
             let found = try readSmallFile(path)
             let new = SealRecord.hash(of: bytes)
@@ -111,9 +116,12 @@ package final class DirectorySeal: Sendable {
 
     /// Copies the local locks to a directory that replaces this one. Later reads and writes of the
     /// locks and of the audit spool use that directory.
-    package func redirect(to successor: DirectorySeal) throws {
+    ///
+    /// - Parameter commit: Makes the replacement final. If it throws, nothing is redirected.
+    package func redirect(to successor: DirectorySeal, commit: () throws -> Void) throws {
         try state.withLock { state in
             try successor.write(read(.localLocks, acceptedBy: state.record), to: .localLocks)
+            try commit()
             state.successor = successor
         }
     }

@@ -64,6 +64,17 @@ struct NodeKeyRingsTests {
         #expect(try open().seal.read(.peers) == [2])
     }
 
+    @Test("Locks move to a recovered directory only if it is committed", arguments: [true, false])
+    func redirection(isCommitted: Bool) throws {
+        let recovered = TemporaryDirectory()
+        let successor = try NodeKeyRings(in: recovered.path, root: root, creatingAt: .integrations)
+        let seal = try open(creatingAt: .integrations).seal
+        try? seal.redirect(to: successor.seal) { if !isCommitted { throw CancellationError() } }
+        try seal.write([1], to: .localLocks)
+        #expect(recovered.read("locks") == (isCommitted ? [1] : nil))
+        #expect(directory.read("locks") == (isCommitted ? nil : [1]))
+    }
+
     @Test("One lost copy of the seal is rewritten, and the loss of both is detected")
     func missingSeal() throws {
         _ = try open(creatingAt: .integrations)

@@ -128,13 +128,12 @@ package struct ClusterRecovery: Sendable {
         try checkNothingWasCommitted(since: survivor)
         let seal = try restored.seal()
         try seal.distrustGenerations(before: files.keyRings.seal.firstTrustedGeneration)
-        try files.auditSpool.move(to: seal)
         isComplete = true
         if configuration.keys.provider == .env {
             let key = hexadecimal(root.secret.exposedBytes)
             RecoveredDirectory.rootKey.withLock { $0 = (configuration.keys.variable, key) }
         }
-        try RecoveredDirectory.commit(in: directory)
+        try files.auditSpool.move(to: seal) { try RecoveredDirectory.commit(in: directory) }
         return ClusterRecoverResponse(
             completeUntil: Int64(completeTime.milliseconds),
             entries: Int64(written.records),

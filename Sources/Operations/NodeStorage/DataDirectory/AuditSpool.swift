@@ -38,10 +38,12 @@ package struct AuditSpool: Sendable {
     }
 
     /// Moves the queue and the local locks to a data directory that is about to replace this one.
-    package func move(to successor: DirectorySeal) throws {
+    ///
+    /// - Parameter commit: Makes the replacement final. If it throws, both stay in this directory.
+    package func move(to successor: DirectorySeal, commit: () throws -> Void) throws {
         try Self.fileLock.withLock { _ in
             try successor.write(read(), to: .auditSpool)
-            try seal.redirect(to: successor)
+            try seal.redirect(to: successor, commit: commit)
         }
     }
 

@@ -67,7 +67,11 @@ package enum RecoveredDirectory {
 
     /// Marks the recovered directory as complete. This cannot be undone.
     package static func commit(in directory: String) throws {
-        try write("old \(oldPrefix)\(WallTime.now.milliseconds)", in: directory)
+        do { try write("old \(oldPrefix)\(WallTime.now.milliseconds)", in: directory) } catch {
+            // The marker exists if only its sync has failed.
+            try? removeFile(markerPath(in: directory))
+            throw error
+        }
     }
 
     private static func write(_ text: String, in directory: String) throws {
