@@ -26,7 +26,8 @@ package struct BotAccounts: Sendable {
     /// Adds an integration and creates its bot account, whose localpart is `name` or the sender of
     /// an application service.
     ///
-    /// An existing account is never used, because the integration would gain access to its rooms.
+    /// An existing account is not used, because the integration would gain access to its rooms. The
+    /// exception is a bridged account, which the caller must have reviewed as a service's sender.
     @discardableResult
     package func addIntegration(
         _ kind: IntegrationKind,
@@ -63,7 +64,13 @@ package struct BotAccounts: Sendable {
             encryptedSettings: try gateway.integrations.encrypt(integrationSettings, of: id),
             start: view.logEnds
         )
-        try await createAccount(bot, displayName: displayName, for: row)
+        if appService != nil, let old = try await gateway.account(bot), old.isBridged,
+            !old.isDeactivated
+        {
+            try await gateway.checkNotReserved(bot, by: id)
+        } else {
+            try await createAccount(bot, displayName: displayName, for: row)
+        }
         _ = try await commands.perform(
             .setIntegration(SetIntegration(IntegrationSet(row))),
             in: .control

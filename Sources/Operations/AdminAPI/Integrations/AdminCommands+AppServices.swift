@@ -121,11 +121,14 @@ extension AdminCommands {
                 broad = rotates || registration.exceeds(old)
                 reach = "Changes: [\(listed.joined(separator: ", "))]. \(reach)"
                 changes = listed
+            } else if adopts {
+                (broad, reach) = (true, "Takes over existing bridged users or aliases. \(reach)")
             }
             return AppServiceResponse(
                 name: name,
                 account: sender.raw,
-                rights: registration.rights,
+                rights: registration.rights
+                    + (adopts ? ["It takes over existing bridged users or aliases."] : []),
                 broad: broad,
                 reach: reach,
                 changes: changes
@@ -135,8 +138,8 @@ extension AdminCommands {
 
     /// Throws if a registration would reserve names that belong to users or to other services.
     ///
-    /// - Returns: Whether an update takes over accounts or aliases that a service has left behind.
-    ///   Without that option, a namespace that was narrowed by mistake could not be corrected.
+    /// - Returns: Whether it takes over accounts or aliases that a service has left behind, for
+    ///   example in an import, or in a namespace that was narrowed by mistake.
     private func checkNames(
         of registration: AppServiceRegistration,
         _ sender: UserID,
@@ -156,13 +159,14 @@ extension AdminCommands {
         let view = try await gateway.reading.latestOfAccounts()
         var adopts = false
         func adopt(from user: UserID?) -> Bool {
-            guard service != nil, let user, (try? view.account(user))?.isBridged == true,
+            guard let user, (try? view.account(user))?.isBridged == true,
                 !others.contains(where: { $0.owns(user) })
             else { return false }
             adopts = true
             return true
         }
-        if service != nil, sender != service?.sender, let account = try view.account(sender),
+        if sender != service?.sender, let account = try view.account(sender),
+            service != nil || account.isBridged && !account.isDeactivated,
             account.isDeactivated || !adopt(from: sender)
         {
             throw Self.conflict(with: sender.raw)
