@@ -4,7 +4,8 @@ import Primitives
 package enum Emoji {
     /// Many short names are Unicode character names. `aliases` lists the others.
     private static let byName: [ByteString: String] = {
-        var table: [ByteString: String] = [:]
+        // Only old Slack messages have this name.
+        var table: [ByteString: String] = ["simple_smile": "🙂"]
         for scalar in (0x80..<0x2_0000 as Range<UInt32>).lazy.compactMap(Unicode.Scalar.init) {
             guard scalar.properties.isEmoji, let name = scalar.properties.name else { continue }
             let selector = scalar.properties.isEmojiPresentation ? "" : "\u{FE0F}"

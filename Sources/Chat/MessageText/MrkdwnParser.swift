@@ -216,10 +216,12 @@ struct MrkdwnParser {
         let label = parseLabel(tag.dropFirst(target.count + 1))
         let name = Self.unescaped(target)
         var part: SlackText
-        if ["!channel", "!here", "!everyone"].contains(name) {
+        if ["!channel", "!group", "!here", "!everyone"].contains(name) {
             part = SlackText(literal: "@" + name.dropFirst())
             part.mentionsRoom = true
-        } else if SlackText.isLinkable(name), !label.isEmpty || !target.contains(" ") {
+        } else if SlackText.isLinkable(name) || name.hasPrefix("tel:") || name.hasPrefix("ftp://"),
+            !label.isEmpty || !target.contains(" ")
+        {
             part = SlackText(link: name, label: label)
         } else if let mention = resolve?(name) {
             part = mention

@@ -156,11 +156,19 @@ package struct SlackMessage {
                 return SlackText(joining: [marker, element(child)], separator: " ")
             }
             return lines(items)
+        case "rich_text":
+            return children.map(element).reduce(into: SlackText()) { text, part in
+                // A section in front of a list ends with its own line break.
+                if !text.isEmpty, !part.isEmpty, text.plain.last != 0x0A {
+                    text.append(literal: [0x0A])
+                }
+                text.append(part)
+            }
         case "rich_text_section": return richText(children)
         case "rich_text_quote": return richText(children).enclosed(in: "blockquote")
         case "rich_text_preformatted": return SlackText(codeBlock: richText(children).plain)
         default:
-            // This includes `section` and `rich_text`. An unknown block also shows its text.
+            // This includes `section`. An unknown block also shows its text.
             let texts = ["title", "label", "text", "body"].compactMap { item[field: $0] }
             let parts = (texts + list(item[field: "fields"]) + children).map(element)
             return lines(parts + [element(item[field: "accessory"])])
@@ -222,7 +230,7 @@ package struct SlackMessage {
     }
 
     private func link(_ url: JSONView?, _ label: JSONView?) -> SlackText {
-        let url = string(url)
+        let url = String(decoding: MrkdwnParser.parse(string(url), []).plain, as: UTF8.self)
         return url.isEmpty
             ? mrkdwn(label, hasStyles: false) : SlackText(link: url, label: plainText(label))
     }

@@ -110,6 +110,54 @@ def test_unknown_rich_text_falls_back_to_the_text(path):
     assert Conversion("slack", path).messages()[0]["body"] == "Hi @sales"
 
 
+def test_file_share_from_before_2018_keeps_its_reactions_and_its_pin(path):
+    file = {"id": "F1", "name": "a.png", "reactions": [{"name": "simple_smile", "users": ["OLGA"]}]}
+    files = slack_export(slack_message(1, "uploaded", subtype="file_share", username="<@ANNA|anna>", file=file))
+    files["channels.json"][0] |= {"pins": [{"id": "F1"}], "topic": {"value": "twice"}, "purpose": {"value": "twice"}}
+    conversion = Conversion("slack", pack(path, files))
+    contents = {event["type"]: event["content"] for event in conversion.records("event")}
+    assert conversion.messages()[0]["body"] == "uploaded" and contents["m.room.topic"] == {"topic": "twice"}
+    assert contents["m.reaction"]["m.relates_to"]["key"] == "🙂" and len(contents["m.room.pinned_events"]["pinned"]) == 1
+
+
+def _rich_text(*elements):
+    return [{"type": "rich_text", "elements": list(elements)}]
+
+
+def _section(text):
+    return {"type": "rich_text_section", "elements": [{"type": "text", "text": text}]}
+
+
+@pytest.mark.parametrize(
+    ("fields", "body"),
+    [
+        ({"text": "<tel:123|call> <ftp://a.example> <!group>"}, "call (tel:123) ftp://a.example @group"),
+        ({"attachments": [{"title": "T", "title_link": "https://a.example/?a&amp;b"}]}, "T (https://a.example/?a&b)"),
+        ({"blocks": _rich_text(_section("Plan:\n"), {"type": "rich_text_list", "elements": [_section("a")]})}, "Plan:\n• a"),
+        ({"text": "<@U9|zoe>", "blocks": _rich_text({"type": "user", "user_id": "U9"})}, "@zoe"),
+        ({"text": "built", "user": None, "bot_id": "B1", "subtype": "bot_message", "username": "CI"}, "built"),
+    ],
+)
+def test_slack_markup_becomes_readable_text(path, fields, body):
+    pack(path, slack_export(slack_message(1, "") | fields))
+    assert Conversion("slack", path).messages()[0]["body"] == body
+
+
+def test_guest_keeps_the_end_of_access(path):
+    guest = slack_user("gus", is_restricted=True, profile={"guest_expiration_ts": 1_700_000_000})
+    accounts = Conversion("slack", pack(path, {"users.json": [guest]})).records("account")
+    assert accounts[0]["expires_ts"] == 1_700_000_000_000
+
+
+@pytest.mark.filterwarnings("ignore:Duplicate name")
+@pytest.mark.parametrize("name", ["..\\..\\a.txt", "a" + "\u0301" * 99], ids=["backslashes", "marks"])
+def test_attachment_with_an_unusual_name_is_imported_even_if_it_occurs_twice(path, name):
+    pack(path, export("mattermost", attachments=[{"path": f"1/{name}"}]) | {f"data/1/{name}": "x"})
+    with zipfile.ZipFile(path, "a") as archive:
+        archive.writestr(f"data/1/{name}", "x")
+    assert [record["data"] for record in Conversion("mattermost", path).records("media")] == [b"x"]
+
+
 def test_folder_name_is_utf8_although_slack_does_not_set_the_zip_flag(path):
     files = {"users.json": [], "channels.json": [{"name": "東京"}], "XXXXXX/2020-09-13.json": [slack_message(1, "a")]}
     path.write_bytes(pack(path, files).read_bytes().replace(b"XXXXXX", "東京".encode()))

@@ -42,7 +42,7 @@ EXPORT = {
     "mpims.json": [{"id": "G2", "name": "mpdm-1", "members": ["ANNA", "BEN", "GUS"]}],
     "general/2020-09-13.json": [
         message(2, "ask", blocks=[{"type": "rich_text", "elements": [{"type": "rich_text_section", "elements": RICH_TEXT}]}]),
-        message(1, "<!here> <@BEN> <#C2> <#G1>", thread_ts=slack_time(1), reactions=REACTIONS, pinned_to=["C1"]),
+        message(1, "<!here> <@BEN> <#C2> <#G1|board>", thread_ts=slack_time(1), reactions=REACTIONS, pinned_to=["C1"]),
         message(3, "joined", subtype="channel_join"),
         message(4, "bad time", ts="1600000000.1e3"),
         message(5, "deleted", subtype="message_deleted"),
@@ -85,7 +85,7 @@ def test_messages_keep_times_mentions_threads_reactions_pins_and_files(slack):
     room = ben.rooms()["general"]
     root, rich, bot, image, deleted, hidden, _, _, orphan = ben.events(room)
     assert (root["origin_server_ts"], root["sender"]) == ((SECONDS + 1) * 1000, user_id("anna"))
-    assert root["content"]["body"] == "@here @Ben #büro-東京 #G1"
+    assert root["content"]["body"] == "@here @Ben #büro-東京 #private-channel"
     assert root["content"]["m.mentions"] == {"room": True, "user_ids": [ben.user]}
     assert rich["content"]["formatted_body"] == f'<strong>ask </strong><a href="https://matrix.to/#/{ben.user}">@Ben</a>'
     assert [reply["body"] for reply in ben.related(room, root, "m.thread")] == ["reply", "broadcast"]
@@ -104,7 +104,7 @@ def test_report_accounts_for_every_message_and_renamed_user(slack):
     assert slack.message_counts() == (total - 4, 4)
     assert subjects(slack.notes, "no valid time") == ["Export/general/2020-09-13.json, message 4"]
     for reason in "name was invalid or taken", "no valid and unique email":
-        assert subjects(slack.notes, reason) == [f"BEN2 {user_id('ben-2')}"]
+        assert subjects(slack.notes, reason) == [f"BEN2 (Ben) {user_id('ben-2')}"]
 
 
 def test_guests_reach_only_their_own_channels(slack):

@@ -87,8 +87,9 @@ private final class Listing {
             guard zip_stat_index(zip.handle, index, 0, &status) == 0 else {
                 throw refusal("entry \(index + 1)", "cannot be read")
             }
+            var raw = Array(String(cString: status.name).utf8)
             // Some Windows programs separate folders with backslashes.
-            let raw = String(cString: status.name).utf8.map { $0 == 0x5C ? 0x2F : $0 }
+            if !raw.contains(0x2F) { raw = raw.map { $0 == 0x5C ? 0x2F : $0 } }
             let name = String(decoding: raw, as: UTF8.self)
             if raw.last == 0x2F { continue }
             guard !WZIP_is_link(zip.handle, index) else {
@@ -106,9 +107,8 @@ private final class Listing {
     }
 
     private func add(_ name: String, size: Int, _ location: ExportFile.Location) throws {
-        guard !CombiningMarks.exceedLimit(in: Array(name.utf8)[...]) else {
-            throw refusal(name, "has \(CombiningMarks.violation) in its name")
-        }
+        // `ExportJSON` changes the references to the file in the same way.
+        let name = name.withoutExcessiveMarks
         let parts = Files.components(of: name)
         guard name.utf8.first != 0x2F, !parts.contains("..") else {
             throw refusal(name, "leads outside the export")
@@ -118,8 +118,9 @@ private final class Listing {
         }
         if parts.first == "__MACOSX" { return }
         let file = ExportFile(name: name.singleLine, size: size, location: location)
-        guard files.updateValue(file, forKey: ByteString(parts.joined(separator: "/"))) == nil
-        else {
+        let earlier = files.updateValue(file, forKey: ByteString(parts.joined(separator: "/")))
+        // Several Mattermost posts can share an attachment.
+        guard earlier == nil || earlier?.size == size && parts.contains("data") else {
             throw refusal(name, "occurs twice")
         }
     }
@@ -138,7 +139,7 @@ final class ZipFile {
         guard let handle = zip_open(path, ZIP_RDONLY, nil) else {
             throw ArchiveFailure(
                 damaged: path,
-                "this is neither a directory nor a complete zip file"
+                "this is neither a directory nor a complete zip file. For a JSON Lines file, pass its directory"
             )
         }
         self.handle = handle

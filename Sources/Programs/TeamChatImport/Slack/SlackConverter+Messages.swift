@@ -7,7 +7,8 @@ extension SlackConverter {
     private static let membershipSubtypes = [
         "channel_join", "channel_leave", "group_join", "group_leave",
     ]
-    private static let richTextTypes = ["text", "link", "emoji", "user", "channel", "broadcast"]
+    private static let richTextTypes = ["text", "link", "emoji", "broadcast", "canvas"]
+    private static let noticePrefixes = ["bot_", "channel_", "group_", "pinned_", "unpinned_"]
 
     func addMessage(_ message: JSONView, at place: String, to channel: Channel) throws {
         let subtype = message[text: "subtype"] ?? ""
@@ -25,9 +26,11 @@ extension SlackConverter {
             return try workspace.omitMessage(at: place, "is the record of an edit or a deletion")
         }
         var post = Post(place: place, position: (time, time), author: try author(of: message))
-        (post.text, post.mentions) = text(of: try Self.withoutUnknownRichText(message))
+        (post.text, post.mentions) = text(of: try visiblePart(of: message, by: post.author))
         if subtype == "me_message" { post.messageType = "m.emote" }
-        if subtype == "bot_message" { post.messageType = "m.notice" }
+        if Self.noticePrefixes.contains(where: { subtype.hasPrefix($0) }) {
+            post.messageType = "m.notice"
+        }
         if let root = Self.microseconds(message["thread_ts"]), root < time { post.thread = root }
         if subtype == "thread_broadcast" {
             try workspace.archive.addNote(
@@ -36,20 +39,28 @@ extension SlackConverter {
                 subject: place
             )
         }
+        var shared = message[list: "files"]
+        var reactions = message[list: "reactions"]
+        // Before 2018, a message had at most one file, and its reactions belonged to that file.
+        if shared.isEmpty, subtype == "file_share", let file = message["file"] {
+            shared = [file]
+            reactions += file[list: "reactions"]
+        }
+        let ids = [message[text: "ts"]] + shared.map { $0[text: "id"] }
         post.isPinned =
-            !message[list: "pinned_to"].isEmpty || pins[channel.roomID]?.contains(time) == true
-        for reaction in message[list: "reactions"] {
+            !message[list: "pinned_to"].isEmpty
+            || pins[channel.roomID]?.isDisjoint(with: ids.compactMap { $0 }) == false
+        for reaction in reactions {
             let name = (reaction[text: "name"] ?? "").singleLine
             post.reactions += try reaction[texts: "users"].map {
                 (try workspace.users.resolve($0), name)
             }
         }
-        var shared = message[list: "files"]
-        // Before 2018, a message had at most one file.
-        if shared.isEmpty, subtype == "file_share", let file = message["file"] { shared = [file] }
         var texts = [post.text]
         for file in shared {
-            let name = file[text: "name"] ?? file[text: "title"] ?? "(no name)"
+            let canvas =
+                file[text: "mode"] == "quip" ? file[text: "title"].map { $0 + ".html" } : nil
+            let name = canvas ?? file[text: "name"] ?? file[text: "title"] ?? "(no name)"
             if file[flag: "is_external"],
                 let url = file[text: "external_url"] ?? file[text: "url_private"]
             {
@@ -86,22 +97,37 @@ extension SlackConverter {
         return try workspace.users.resolve(
             key ?? "unknown",
             displayName: name ?? message[text: "username"]
+                ?? message[text: "bot_id"].map { "Bot \($0)" }
         )
     }
 
-    /// Removes rich text that has other elements, such as user groups. The message's `text` is
-    /// then shown, which contains their labels.
-    private static func withoutUnknownRichText(_ message: JSONView) throws -> JSONView {
+    /// Removes a `username` that only repeats the author, and rich text that has unknown elements
+    /// or IDs. The message's `text` is then shown, which contains their labels.
+    private func visiblePart(of message: JSONView, by author: UserID) throws -> JSONView {
         func isKnown(_ item: JSONView) -> Bool {
-            item["elements"]?.elements.allSatisfy(isKnown)
-                ?? richTextTypes.contains(item[text: "type"] ?? "")
+            if let children = item["elements"] { return children.elements.allSatisfy(isKnown) }
+            return switch item[text: "type"] {
+            case "user": workspace.users.find(item[text: "user_id"] ?? "") != nil
+            case "channel": channelLinks[ByteString(item[text: "channel_id"] ?? "")] != nil
+            case let type: Self.richTextTypes.contains(type ?? "")
+            }
         }
         let blocks = message[list: "blocks"]
-        guard !blocks.allSatisfy(isKnown), blocks.allSatisfy({ $0[text: "type"] == "rich_text" }),
+        var hidden: [String] = []
+        if !blocks.allSatisfy(isKnown), blocks.allSatisfy({ $0[text: "type"] == "rich_text" }),
             message[text: "text"] != nil
-        else { return message }
+        {
+            hidden.append("blocks")
+        }
+        if let name = message[text: "username"],
+            message[text: "subtype"] != "bot_message"
+                || name == workspace.users.displayName(of: author)
+        {
+            hidden.append("username")
+        }
+        guard !hidden.isEmpty else { return message }
         var copy = JSONValue(message)
-        copy["blocks"] = .none
+        for field in hidden { copy[field] = .none }
         return try ExportJSON.view(of: copy)
     }
 

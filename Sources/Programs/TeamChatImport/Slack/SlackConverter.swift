@@ -14,10 +14,10 @@ package struct SlackConverter: Converter {
 
     let workspace: Workspace
     let files: SlackFiles
-    /// The links to public channels by Slack ID. A mention must not reveal the name of any other.
+    /// The mentions of channels by Slack ID. They reveal only the names of public channels.
     private(set) var channelLinks: [ByteString: SlackText] = [:]
-    /// The keys of the pinned posts that the list of channels names.
-    private(set) var pins: [RoomID: Set<Int64>] = [:]
+    /// The IDs of the pinned messages and files that the list of channels names.
+    private(set) var pins: [RoomID: Set<String>] = [:]
 
     private let team: Channel
     /// `String` keys also match the folder names that macOS has decomposed.
@@ -107,7 +107,10 @@ package struct SlackConverter: Converter {
                 email: profile?[text: "email"],
                 kind: isBot ? .other : isGuest ? .external : .staff,
                 isActive: !isBot && !record[flag: "deleted"],
-                isAdmin: !isGuest && (record[flag: "is_admin"] || record[flag: "is_owner"])
+                isAdmin: !isGuest && (record[flag: "is_admin"] || record[flag: "is_owner"]),
+                expirySeconds: profile?["guest_expiration_ts"]?.integer.flatMap {
+                    $0 > 0 ? $0 : nil
+                }
             )
         }
         try workspace.users.add(users)
@@ -124,7 +127,8 @@ package struct SlackConverter: Converter {
         for folder in Set([name, id]) { folders[folder, default: []].append(channel) }
         channel.members = Set(try record[texts: "members"].map { try workspace.users.resolve($0) })
         channel.startMicroseconds = Self.microseconds(record["created"]) ?? .max
-        pins[channel.roomID] = Set(record[list: "pins"].compactMap { Self.microseconds($0["id"]) })
+        pins[channel.roomID] = Set(record[list: "pins"].compactMap { $0[text: "id"] })
+        channelLinks[ByteString(id)] = SlackText(literal: "#private-channel")
         channel.admitsAuthors = isDirect && channel.members.isEmpty
         if isDirect { return }
 

@@ -143,7 +143,9 @@ final class SlackFiles {
             String(decoding: $0, as: UTF8.self)
         }
         guard exit == .exited(0), lines.count == 3, let status = Int(lines[0]) else {
-            return try fail(download, "the transfer failed: curl \(exit)", isOutage: true)
+            let isUnreachable = [.exited(5), .exited(6), .exited(7)].contains(exit)
+            let reason = isUnreachable ? "cannot connect to \(download.url.host)" : "curl \(exit)"
+            return try fail(download, "the transfer failed: \(reason)", isOutage: true)
         }
         if let target = allowedURL(lines[2]), download.redirects < Self.redirectsMax {
             var next = download

@@ -86,7 +86,8 @@ struct RoomBuilder {
         try set("m.room.join_rules", rules)
         try set("m.room.history_visibility", ["history_visibility": "shared"])
         if let name = channel.name { try set("m.room.name", ["name": .string(name.singleLine)]) }
-        let topic = channel.topics.compactMap { $0 }.joined(separator: "\n").prefix(
+        let topics = channel.topics.compactMap { $0 }
+        let topic = topics.prefix(Set(topics).count).joined(separator: "\n").prefix(
             bytes: Self.topicBytesMax
         )
         if !topic.isEmpty { try set("m.room.topic", ["topic": .string(topic)]) }

@@ -17,6 +17,8 @@ struct SourceUser {
     var kind = Kind.other
     var isActive = false
     var isAdmin = false
+    /// The end of a guest's access, in seconds since 1970.
+    var expirySeconds: Int64?
 
     var isActiveStaff: Bool { isActive && kind == .staff }
 }
@@ -113,6 +115,9 @@ final class UserDirectory {
                 "created_ts": .integer(Int64(WallTime.now.milliseconds)),
                 "profile": ["displayname": .string(displayName(of: id))],
                 "email": user.email.map(JSONValue.string) ?? .null,
+                "expires_ts": user.expirySeconds.map {
+                    .integer(Int64(UInt32(clamping: $0)) * 1_000)
+                } ?? .null,
                 "identities": identities[id] ?? .null, "locked": .bool(id == caretakerID),
                 "deactivated": .bool(!user.isActive), "admin": .bool(user.isAdmin && user.isActive),
             ]
@@ -123,7 +128,8 @@ final class UserDirectory {
     private func insert(_ source: SourceUser) throws -> UserID {
         let row = map.rows.removeValue(forKey: ByteString(source.key))
         let id = try row?.userID ?? freeID(for: source)
-        let subject = "\(source.key.singleLine) \(id)"
+        let name = source.name.lowercased() == source.key.lowercased() ? "" : " (\(source.name))"
+        let subject = "\((source.key + name).singleLine) \(id)"
         if row?.userID == nil, id.localpart != source.name {
             try archive.addNote(
                 .changed,

@@ -132,7 +132,7 @@ final class Workspace {
         }
         try writeAccountItems(for: rooms.map(\.channel))
         if postCount > 0 {
-            try archive.addNote(.notice, "Number of imported messages", count: postCount)
+            try archive.addNote(.notice, "The message is imported.", count: postCount)
         }
         try archive.addNote(
             .notice,
