@@ -104,6 +104,9 @@ package struct AdminCommands: Sendable {
     /// Returns the status of the node and its backups. A backup error does not fail the command.
     func status() throws(AdminFailure) -> StatusResponse {
         var status = try reading { try nodeStatus.value() }
+        if gateway.importGate.isImporting {
+            status.problems = (status.problems ?? []) + ["import_incomplete"]
+        }
         do { status.backup = .init(status: try backupStatus()) } catch {
             status.backup = .init(error: error.message)
         }

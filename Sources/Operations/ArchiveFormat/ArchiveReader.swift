@@ -123,11 +123,14 @@ package final class ArchiveReader {
         guard let builder = digest.take() else { return }
         let actual = builder.finish().description
         let summary = try parse(content(of: header)[...])
-        let hasAllRecords = ArchiveRecordKind.allCases.allSatisfy {
-            summary["records"]?[$0.rawValue]?.integer ?? 0 == Int64(counts[$0] ?? 0)
+        let problem = "The archive does not match its summary"
+        for kind in ArchiveRecordKind.allCases {
+            let count = Int64(counts[kind] ?? 0)
+            guard summary["records"]?[kind.rawValue]?.integer ?? 0 != count else { continue }
+            throw failure("\(problem): it has \(count) \(kind.rawValue) records. Create it again")
         }
-        guard hasAllRecords, summary["sha256"]?.string == actual else {
-            throw failure("The archive does not match its summary. Copy or create it again")
+        guard summary["sha256"]?.string == actual else {
+            throw failure("\(problem): the digest differs. Copy or create it again")
         }
         guard try read(2 * TarHeader.blockBytes).allSatisfy({ $0 == 0 }) else {
             throw failure("The summary must be the last file")

@@ -22,6 +22,12 @@ struct MediaStore {
         guard try database.count(Self.uploads) > 0 else { return }
         let store = source.configuration["media_store_path"]?.string ?? "media_store"
         directory = try source.configuration.locate(store, setting: "media_store_path")
+        guard Files.exists(directory + "/local_content") else {
+            throw ArchiveFailure(
+                "\(directory) contains no uploaded files. Correct `media_store_path` in a further "
+                    + "--from file. To import without files, create the directory local_content there."
+            )
+        }
         let hasProviders = source.configuration["media_storage_providers"]?.isOn == true
         try database.forEach("SELECT media_id FROM \(Self.uploads)") { row in
             guard let path = path(of: row["media_id"]), access(path, R_OK) != 0 else { return }

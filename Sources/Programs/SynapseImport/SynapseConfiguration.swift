@@ -49,8 +49,9 @@ struct SynapseConfiguration {
             access(found, R_OK) == 0
         else {
             throw ArchiveFailure(
-                "Cannot read \(path), which is Synapse's `\(setting)`. Run the command with sudo, "
-                    + "or set the path on this machine in a further --from file."
+                "Cannot read \(path), which is Synapse's `\(setting)`. Run the command as root, and "
+                    + "pass all of Synapse's configuration files. If the path is different on this "
+                    + "machine, set it in a further --from file."
             )
         }
         return found
@@ -92,15 +93,16 @@ struct SynapseConfiguration {
         return lifetime
     }
 
-    /// Returns Warbler's ID for a provider in `user_external_ids`, or nil unless Synapse stores the
-    /// OIDC claim `sub` for it. Any other value could equal the `sub` of another user.
+    /// Returns Warbler's ID for a provider in `user_external_ids`, or nil unless Synapse still uses it
+    /// and stores its OIDC claim `sub`. Any other value could equal the `sub` of another user.
     func providerID(for stored: String) -> String? {
         guard stored == "oidc" || stored.hasPrefix("oidc-") else { return nil }
         let name = stored == "oidc" ? stored : String(stored.dropFirst("oidc-".count))
         let provider =
             self["oidc_providers"]?.sequence?.first { $0["idp_id"]?.string ?? "oidc" == name }
             ?? (name == self["oidc_config", "idp_id"]?.string ?? "oidc" ? self["oidc_config"] : nil)
-        guard let mapping = provider?["user_mapping_provider"] else { return name }
+        guard let provider else { return nil }
+        guard let mapping = provider["user_mapping_provider"] else { return name }
         let template =
             mapping["config"]?["subject_template"]?.string?.filter { !$0.isWhitespace }
             ?? "{{user.\(mapping["config"]?["subject_claim"]?.string ?? "sub")}}"

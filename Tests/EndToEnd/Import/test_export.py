@@ -17,11 +17,13 @@ from harness.devices import API
 from harness.eventually import eventually
 from harness.history import page_to_start
 from harness.matrix import Client
+from harness.media_store import Bucket, add_store, wait_for_eviction, wait_for_offload
 from harness.messages import post_file, redact
 from harness.node import binary
 from harness.raft_snapshots import SHORT_SNAPSHOTS, await_snapshots
 from harness.regions import LabelledCluster, account_region
 from harness.remote_cli import PUBLIC
+from harness.remotes import start_minio
 from harness.retention import DEFERRED, message_bodies, short_lived_room
 from harness.synapse_accounts import add_identity
 from harness.wire import Transport
@@ -231,6 +233,16 @@ def test_export_finds_a_regional_account(context, tmp_path):
     post_file(mei, mei.create_room(), b"regional")
     records = Snapshot(eu, tmp_path).export("--user", "mei")
     assert _values(records, "media", "data") == [b"regional"] and _bodies(records) == {"contract"}
+
+
+def test_export_contains_a_file_that_is_only_in_the_media_store(context, tmp_path):
+    node, data = context.node(settings=SETTINGS).start(), media.content(1 << 20, 1)
+    add_store(node, Bucket(start_minio(context, delay=0)).target, len(data))
+    [anna] = _register(node, "anna")
+    post_file(anna, anna.create_room(), data)
+    wait_for_offload(node, 60)
+    wait_for_eviction([node], 0)
+    assert _values(Snapshot(node, tmp_path).export(), "media", "data") == [data]
 
 
 def test_failed_export_leaves_no_file_and_replaces_none(context, tmp_path):

@@ -3,15 +3,19 @@
 import hashlib
 import json
 import os
+import signal
 import subprocess
 
 import pytest
 
 from harness import archives
+from harness.admin_commands import cli_json, wait_for_audit_entry
+from harness.browser import Browser
 from harness.eventually import eventually
 from harness.matrix import Client
 from harness.node import binary
 from harness.refusals import refusal
+from harness.remote_cli import PUBLIC
 
 V3 = "/_matrix/client/v3"
 PASSWORD = "an old password"
@@ -24,8 +28,8 @@ TIME = 1_600_000_000_000
 class Source:
     """The records of a small server, and a new node to import them into."""
 
-    def __init__(self, context, name="node", messages=20):
-        self.node = context.node(name)
+    def __init__(self, context, name="node", messages=20, settings=None):
+        self.node = context.node(name, settings=settings)
         self.node.start()
         self.path, self.report = context.scratch / f"{name}.tar", context.scratch / "report.jsonl"
         self.server = self.node.status()["server_name"]
@@ -159,6 +163,48 @@ def test_large_message_with_excessive_nesting_does_not_prevent_the_import(contex
     source.write()
     source.node.cli(*source.words())
     assert source.records[9]["event_id"] in source.report.read_text()
+
+
+def test_import_revokes_the_link_for_the_first_owner(context):
+    source = Source(context, settings={"server": PUBLIC})
+    link = cli_json(source.node, "user", "invite", "admin", "--admin")["link"]
+    assert Browser([source.node.port]).open(link).status == 200
+    source.write()
+    source.node.cli(*source.words())
+    assert Browser([source.node.port]).open(link).status >= 400
+
+
+def test_names_may_differ_only_by_case_if_at_most_one_can_sign_in(context):
+    source = Source(context)
+    twin = {"record": "account", "user_id": source.user.lower(), "created_ts": TIME, "kind": "staff"}
+    source.records[:0] = [twin, twin | {"user_id": "@Notices:remote.test", "deactivated": True}]
+    source.write()
+    assert "Deactivate one of them" in source.failure()
+    twin["deactivated"] = True
+    source.write()
+    source.node.cli(*source.words())
+    assert Client.login(source.node.port, "ana", PASSWORD).user == source.user
+
+
+@pytest.mark.parametrize("number", [signal.SIGHUP, signal.SIGKILL])
+def test_import_survives_its_terminal_but_not_its_command(context, number):
+    source = Source(context, messages=8_000)
+    node, whole = source.node, source.write().read_bytes()
+    source.path.unlink()
+    os.mkfifo(source.path)
+    with (
+        subprocess.Popen([binary("warbler"), *source.words(), "--socket", node.socket]) as command,
+        source.path.open("wb", buffering=0) as pipe,
+    ):
+        pipe.write(whole[: len(whole) * 3 // 4])
+        eventually(lambda: source.room in node.cli("room", "list", "--json").stdout, "the room is being imported")
+        command.send_signal(number)
+        if number == signal.SIGHUP:
+            pipe.write(whole[len(whole) * 3 // 4 :])
+        else:
+            wait_for_audit_entry(node, action="archive.import", outcome="failed")
+    is_complete = "E-IMPORT-INCOMPLETE" not in node.cli("status", check=False).stdout
+    assert is_complete == source.report.exists() == (number == signal.SIGHUP)
 
 
 def test_repeated_event_id_fails_the_import(context):

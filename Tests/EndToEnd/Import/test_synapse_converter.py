@@ -79,6 +79,7 @@ class Result:
         self.accounts, self.receipts = index("account", "user_id"), index("receipt", "user_id")
         self.events, self.notes = index("event", "event_id"), index("note", "subject")
         self.published = [record["room_id"] for record in records if record.get("published")]
+        self.alias_count = sum(len(record.get("aliases", [])) for record in records)
         self.state = {}
         for record in records:
             if record["record"] == "room":
@@ -150,7 +151,8 @@ def _check_state(source):
 
 def _check_identities(source):
     links = f"INSERT INTO user_external_ids VALUES ('oidc', 'a', '{source.ana}'), ('saml', 'b', '{source.ben}')"
-    accounts = source.convert(sql=links).accounts
+    assert "identities" not in source.convert(sql=links).accounts[source.ana], "Synapse has no such provider"
+    accounts = source.convert(sql=links, settings="oidc_config: {enabled: yes}").accounts
     assert accounts[source.ana]["identities"] == [{"provider": "oidc", "subject": "a"}]
     assert "identities" not in accounts[source.ben] and "password" in accounts[source.ben]
 
@@ -167,6 +169,8 @@ def _check_identities(source):
 
 def _check_media(source):
     row = "INSERT INTO local_media_repository (media_id, media_length, sha256) VALUES ('abcdef', 1, '00')"
+    assert "media_store_path" in source.refusal(sql=row)
+    (source.synapse.folder / "media_store/local_content").mkdir()
     assert "missing" in source.convert(sql=row).notes["abcdef"]["reason"]
     assert "storage provider" in source.refusal(sql=row, settings="media_storage_providers: [{module: s3}]")
     file = source.synapse.folder / "media_store/local_content/ab/cd/ef"
@@ -175,8 +179,15 @@ def _check_media(source):
     assert "digest" in source.convert(sql=row).notes["abcdef"]["reason"]
 
 
+def _check_aliases(source):
+    rows = ",".join(f"('#{number}{'a' * 200}:x', '{source.room}', '{source.ana}')" for number in range(9_000))
+    result = source.convert(sql=f"INSERT INTO room_aliases (room_alias, room_id, creator) VALUES {rows}")
+    omitted = [note for note in result.notes.values() if "too many aliases" in note["reason"]]
+    assert omitted and len(omitted) + result.alias_count == 9_000
+
+
 def test_converter_handles_unusual_databases_and_configurations(context):
     # The checks share one Synapse, whose start takes longer than all of them.
     source = Source(context)
-    for check in (_check_write_ahead_log, _check_deleted_content, _check_state, _check_identities, _check_media):
+    for check in (_check_write_ahead_log, _check_deleted_content, _check_state, _check_identities, _check_media, _check_aliases):
         check(source)

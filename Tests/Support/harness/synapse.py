@@ -23,6 +23,10 @@ PEPPER = "black pepper"
 
 _COMMAND = [sys.executable, "-m", "synapse.app.homeserver", "-c", "homeserver.yaml"]
 _OFF = {"per_second": 100_000, "burst_count": 100_000}
+_PROVIDER = {
+    "idp_id": "company", "idp_name": "Company", "client_id": "synapse", "discover": False, "scopes": ["profile"],
+    **dict.fromkeys(("issuer", "authorization_endpoint", "token_endpoint", "userinfo_endpoint"), "https://localhost:9"),
+}  # fmt: skip
 _SETTINGS = {
     **dict.fromkeys(("rc_message", "rc_registration", "rc_joins_per_room", "rc_room_creation", "rc_profile"), _OFF),
     "rc_key_requests": _OFF,
@@ -42,11 +46,12 @@ _SETTINGS = {
     "caches": {"sync_response_cache_duration": 0},
     "room_list_publication_rules": [{"action": "allow"}],
     "experimental_features": {"msc3814_enabled": True, "msc4222_enabled": True},
+    "oidc_providers": [_PROVIDER],
     "modules": [{"module": "harness.synapse_gate.Gate"}],
 }
-_BRIDGE = {
+BRIDGE = {
     "id": "bridge", "url": None, "as_token": BRIDGE_TOKEN, "hs_token": "unused", "sender_localpart": "bridge",
-    "namespaces": {"users": [{"regex": "@irc_.*", "exclusive": True}]},
+    "namespaces": {"users": [{"regex": "@irc_.*", "exclusive": True}], "aliases": [{"regex": "#irc_.*", "exclusive": True}]},
 }  # fmt: skip
 
 
@@ -70,7 +75,7 @@ class Synapse:
         if self.postgres:
             self.settings["database"] = {"name": "psycopg2", "args": self.postgres.login}
         bridge = self.folder / "bridge.yaml"
-        bridge.write_text(json.dumps(_BRIDGE))
+        bridge.write_text(json.dumps(BRIDGE))
         self.configure(**_SETTINGS, app_service_config_files=[str(bridge)])
 
     def configure(self, **settings):

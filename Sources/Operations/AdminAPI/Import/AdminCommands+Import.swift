@@ -49,9 +49,8 @@ extension AdminCommands {
         ]
         guard let obstacle = obstacles.first(where: \.1)?.0 else { return }
         throw ArchiveFailure(
-            "An import needs a new single node, but this server \(obstacle). Create a server with "
-                + "`warbler setup`, and do not open the link for its first owner. To delete a "
-                + "rehearsal first, run `warbler setup --uninstall --purge`."
+            "An import or a check needs a new single node, but this server \(obstacle). Set up a new "
+                + "server, and do not open the link for its first owner."
         )
     }
 }

@@ -22,6 +22,8 @@ final class ImportedAccount {
 
     let userID: UserID
     let isDeactivated: Bool
+    /// Whether a user can enter the account's name in a login form.
+    var hasLoginName = false
     var keyID: UInt64 = 0
     var devices: [DeviceID: Device] = [:]
     var keyBackupVersion: UInt64?
@@ -61,6 +63,8 @@ extension ArchiveLoader {
     func readAccount(_ fields: JSONView) throws {
         let user: UserID = try fields.id("user_id")
         let account = ImportedAccount(user, isDeactivated: try fields.flag("deactivated") == true)
+        account.hasLoginName =
+            try !account.isDeactivated && fields.text("kind") != "bridged" && !isNotices(user)
         try checkName(of: account, fields)
         accounts[user] = account
         let (kind, locks) = try kindAndLocks(fields)
@@ -122,21 +126,16 @@ extension ArchiveLoader {
     func createAccounts() throws {
         guard let all = newAccounts.take() else { return }
         if request.owner != nil || !request.check, owner.flatMap({ accounts[$0] }) == nil {
-            throw ArchiveFailure("--owner must name one of the imported users.")
+            throw ArchiveFailure("--owner \(request.owner ?? "") does not name an imported user.")
         }
         try flushTokens()
+        try revokeInvitations()
+        try reserveSpellings(of: all.map(\.command.userID))
         try pipeline.wait()
         let (map, service) = (gateway.node.map, server.accountService)
         for new in all {
             let user = new.command.userID
-            if user.isServerNoticesUser {
-                if try gateway.reading.keyID(of: user) != nil { continue }
-            } else if user != user.lowercased, user.serverName == archive.serverName {
-                try submit(
-                    .reserveSpelling(ReserveSpelling(userID: user)),
-                    to: map.hashPartition(of: user.lowercased)
-                )
-            }
+            if isNotices(user), try gateway.reading.keyID(of: user) != nil { continue }
             try pipeline.submit(
                 .importAccountItems(new.command),
                 to: map.hashPartition(of: user),
@@ -162,6 +161,33 @@ extension ArchiveLoader {
             }
             account.keyID = keyID
         }
+    }
+
+    /// The link from `warbler setup` would otherwise create an owner of the imported data.
+    private func revokeInvitations() throws {
+        for (user, row) in try gateway.reading.localAccess().invitations()
+        where row.expiresAt > gateway.time {
+            let command = SetInvitation(InvitationSet(userID: user, row: nil))
+            try submit(.setInvitation(command), to: .control)
+        }
+    }
+
+    /// Decides to which account a name in lower case refers. Bridged and deactivated accounts can
+    /// differ from another account only by case.
+    private func reserveSpellings(of users: [UserID]) throws {
+        let local = users.filter { $0.serverName == archive.serverName && !isNotices($0) }
+        for (name, spellings) in Dictionary(grouping: local, by: \.lowercased) {
+            let user =
+                spellings.first { accounts[$0]?.hasLoginName == true }
+                ?? (accounts[name] == nil ? spellings[0] : name)
+            guard user != name else { continue }
+            let partition = gateway.node.map.hashPartition(of: name)
+            try submit(.reserveSpelling(ReserveSpelling(userID: user)), to: partition)
+        }
+    }
+
+    private func isNotices(_ user: UserID) -> Bool {
+        user.isServerNoticesUser && user.serverName == archive.serverName
     }
 
     func reportExceededLimits(of account: ImportedAccount) {
@@ -206,14 +232,15 @@ extension ArchiveLoader {
         let canLogIn =
             (fields.field("password") ?? fields.field("email")) != nil
             || fields["identities"]?.count ?? 0 > 0
-        if user.isServerNoticesUser,
+        if isNotices(user),
             archive.source != "warbler" || canLogIn || account.isDeactivated
         {
             throw archive.failure("The name of \(user) is reserved for server notices")
         }
-        guard claim("user \(isLocal && !user.isServerNoticesUser ? user.lowercased : user)") else {
+        guard accounts[user] == nil else { throw archive.failure("The account occurs twice") }
+        guard !account.hasLoginName || claim("user \(user.lowercased)") else {
             throw archive.failure(
-                "\(user) repeats an earlier user ID, or differs from it only by case"
+                "\(user) differs from another user ID only by case. Deactivate one of them at the source"
             )
         }
     }
@@ -258,7 +285,8 @@ extension ArchiveLoader {
             guard AccountAdministration(server.accountService).providerNames.contains(provider)
             else {
                 throw archive.failure(
-                    "The identity provider \(provider) is not configured. Configure it under this ID, and restart the server"
+                    "The identity provider \(provider) is not configured. Add it to `oidc_providers` and "
+                        + "restart the server, or link the user to another provider, for example with --identities"
                 )
             }
             guard !subject.isEmpty, claim("identity \(provider) \(subject)") else {

@@ -57,7 +57,7 @@ extension ArchiveLoader {
         if !gateway.node.map.isShared(gateway.node.partition(of: batch.roomID)) {
             report.add(
                 .notice,
-                "If you add regions later, the room can be led outside the home region.",
+                "If you add regions, the room's leader can be outside the home region. See `warbler guide MultiRegion`.",
                 subject: batch.roomID.raw
             )
         }

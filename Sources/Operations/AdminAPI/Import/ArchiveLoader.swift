@@ -76,12 +76,9 @@ final class ArchiveLoader {
                 sendNotes()
                 guard nextProgress <= .now else { continue }
                 nextProgress = MonotonicTime.now.adding(milliseconds: 1_000)
-                progress([
-                    "step": "reading",
-                    "records": .integer(Int64(recordCount)),
-                ])
+                progress(["records_read": .integer(Int64(recordCount))])
             }
-            progress(["step": "finishing", "records": .integer(Int64(recordCount))])
+            progress(["records_read": .integer(Int64(recordCount)), "state": "finishing"])
             try finish()
         } catch let error as MatrixError {
             throw archive.failure(error.message)

@@ -113,17 +113,20 @@ struct Accounts {
             try archive.add(.account, fields)
         }
         for user in unregistered.sorted() {
-            let (flag, reason) =
-                source.isLocal(user)
-                ? (
-                    "locked",
-                    "A user ID that has events or files but no account receives a locked account."
-                )
-                : ("deactivated", "A remote user is detached, and receives no further messages.")
-            try archive.add(
-                .account,
-                ["user_id": .string(user.raw), "kind": "other", "created_ts": 0, flag: true]
-            )
+            var fields: JSONValue = [
+                "user_id": .string(user.raw), "kind": "other", "created_ts": 0,
+            ]
+            var reason = "A user ID that has events or files but no account cannot sign in."
+            if !source.isLocal(user) {
+                fields["deactivated"] = true
+                reason = "A remote user is detached, and receives no further messages."
+            } else if user == mediaOwner {
+                fields["locked"] = true
+            } else {
+                // Synapse stores no account for the sender of an application service.
+                fields["kind"] = "bridged"
+            }
+            try archive.add(.account, fields)
             try archive.addNote(.changed, reason, subject: user.raw)
         }
     }
@@ -193,7 +196,7 @@ struct Accounts {
             } else {
                 try archive.addNote(
                     .omitted,
-                    "The single sign-on link has no OIDC subject. Supply one with --identities.",
+                    "The single sign-on link is not the `sub` of a current OIDC provider. See --identities.",
                     subject: subject
                 )
             }

@@ -39,7 +39,8 @@ struct Rooms {
     func write() throws {
         let query = """
             SELECT *, \(Self.createEvent) AS create_id, (
-                SELECT max_lifetime FROM room_retention p JOIN current_state_events USING (event_id)
+                SELECT min(max_lifetime)
+                FROM room_retention p JOIN current_state_events USING (event_id)
                 WHERE p.room_id = rooms.room_id) AS max_lifetime
             FROM rooms WHERE room_id IN (\(Self.importable)) ORDER BY room_id
             """
@@ -73,6 +74,26 @@ struct Rooms {
             || visibility == "world_readable"
     }
 
+    /// Returns as many aliases as fit into a record, and reports the others.
+    private func aliases(of room: RoomID, creator: UserID) throws -> [JSONValue] {
+        var (aliases, bytes) = ([JSONValue](), 0)
+        let query = "SELECT * FROM room_aliases WHERE room_id = $1 ORDER BY room_alias"
+        try source.database.forEach(query, room.raw) { row in
+            let creator = UserID(row["creator"]) ?? creator
+            let entry: JSONValue = [
+                "alias": row.string("room_alias"), "creator": .string(creator.raw),
+            ]
+            bytes += entry.serialized().count
+            guard bytes > ArchiveRecord.bytesMax / 2 else { return aliases.append(entry) }
+            try archive.addNote(
+                .omitted,
+                "The room has too many aliases.",
+                subject: row["room_alias"]
+            )
+        }
+        return aliases
+    }
+
     private func write(_ room: Row) throws {
         let id: RoomID = room.id("room_id")
         let lifetime = try source.configuration.messageLifetime(own: room.integer("max_lifetime"))
@@ -83,14 +104,7 @@ struct Rooms {
             lifetime: lifetime
         )
         let create = try events.event(room.id("create_id"))
-        var aliases: [JSONValue] = []
-        try source.database.forEach(
-            "SELECT * FROM room_aliases WHERE room_id = $1 ORDER BY room_alias",
-            id.raw
-        ) { row in
-            let creator = UserID(row["creator"]) ?? create.sender
-            aliases.append(["alias": row.string("room_alias"), "creator": .string(creator.raw)])
-        }
+        let aliases = try aliases(of: id, creator: create.sender)
         let isPublished = try room.flag("is_public") && isListable(events)
         if room.flag("is_public"), !isPublished {
             try archive.addNote(

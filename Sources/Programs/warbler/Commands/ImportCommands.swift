@@ -10,7 +10,7 @@ import Primitives
 struct ImportCommands: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "import",
-        abstract: "Fill a new server from Synapse, Slack, Mattermost or an archive.",
+        abstract: "Import Synapse, Slack, Mattermost or an archive into a new server.",
         discussion: """
             Run this command on a new single node that has no accounts. Start with --check. During \
             the import, the server answers clients with status 503 and sends nothing. A failed \
@@ -40,7 +40,7 @@ struct ImportArchive: ParsableCommand {
     func run() throws {
         try reportingFileErrors {
             let file = try OpenFile(from, O_RDONLY)
-            try loader.load(from: file.descriptor)
+            try loader.load(outputOf: ["cat"], input: .descriptor(file.descriptor))
             _ = consume file
         }
     }
@@ -106,19 +106,9 @@ struct ImportConverted<Source: ConverterOptions>: ParsableCommand {
         else {
             throw Outcome.fail("The node is still starting. Try again later.", Outcome.refused)
         }
-        let (converter, archive) = try Subprocess.startPiped(
-            arguments + ["--server-name", name, "--partitions", partitions.value]
+        try loader.load(
+            outputOf: arguments + ["--server-name", name, "--partitions", partitions.value]
         )
-        defer { close(archive) }
-        try loader.load(from: archive) { problem in
-            converter.send(SIGTERM)
-            // If the converter has failed, its own message is more useful than a truncated archive.
-            guard case .exited(1...) = converter.wait(), case .refused(let failure) = problem,
-                failure.errorCode == .importRefused
-            else { return }
-            throw Outcome.fail("The conversion failed. Nothing was changed.", Outcome.refused)
-        }
-        converter.wait()
     }
 
     private func checkSuccess(_ status: Subprocess.ExitStatus) throws {
@@ -130,7 +120,12 @@ struct ImportConverted<Source: ConverterOptions>: ParsableCommand {
 
 /// The options that all imports share, with the function that sends an archive to the node.
 struct LoaderOptions: ParsableArguments {
-    @Option(help: ArgumentHelp("The imported user who becomes the first owner.", valueName: "name"))
+    @Option(
+        help: ArgumentHelp(
+            "The imported user who becomes the first owner. A check needs none.",
+            valueName: "name"
+        )
+    )
     var owner: String?
     @Flag(
         help:
@@ -153,11 +148,33 @@ struct LoaderOptions: ParsableArguments {
         try require(node.login() == nil, "An import needs a local node. Pass --config or --socket.")
     }
 
-    /// Loads or checks an archive, and prints the result.
+    /// Loads or checks the archive that a program writes, and prints the result.
     ///
+    /// The program ends with this process, so an interrupted command does not complete the import.
+    func load(outputOf program: [String], input: Subprocess.Stream = .inherited) throws {
+        // An import of several hours must survive the loss of its terminal.
+        signal(SIGHUP, SIG_IGN)
+        let (writer, archive) = try Subprocess.startPiped(
+            ["setpriv", "--pdeathsig", "KILL"] + program,
+            input: input,
+            preservedSignals: [SIGHUP]
+        )
+        defer { close(archive) }
+        try load(from: archive) { problem in
+            writer.send(SIGTERM)
+            // If the converter has failed, its own message is more useful than a truncated archive.
+            guard case .exited(1...) = writer.wait(), case .refused(let failure) = problem,
+                failure.errorCode == .importRefused
+            else { return }
+            throw Outcome.fail("The conversion failed. Nothing was changed.", Outcome.refused)
+        }
+        // A file can have more padding than the node reads.
+        writer.send(SIGTERM)
+        writer.wait()
+    }
+
     /// - Parameter willFail: Runs before a failure is printed.
-    func load(from archive: Int32, willFail: (AdminClient.Problem) throws -> Void = { _ in }) throws
-    {
+    private func load(from archive: Int32, willFail: (AdminClient.Problem) throws -> Void) throws {
         let (socket, path) = (
             try node.socketPath(), report ?? (check ? nil : "import-report.jsonl")
         )

@@ -117,6 +117,7 @@ struct StatusSummary {
         case "no_quorum": "no quorum"
         case "storage_failure": "storage failure"
         case "draining": "shutting down"
+        case "import_incomplete": "an import is running or has failed [E-IMPORT-INCOMPLETE]"
         default: Degradation.named(reason)?.text ?? reason
         }
     }
