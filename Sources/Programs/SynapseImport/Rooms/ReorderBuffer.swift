@@ -11,6 +11,7 @@ struct ReorderBuffer {
     private static let windowEvents = 256
 
     private var events: [Event] = []
+    private var ids: Set<EventID> = []
 
     /// Adds the next event in stream order, and returns the events whose place is now final.
     mutating func add(_ event: Event) -> [Event] {
@@ -18,18 +19,20 @@ struct ReorderBuffer {
         let index = earlierIndex(for: event)
         if let index { event.order = events[index - 1].order }
         events.insert(event, at: index ?? events.count)
+        ids.insert(event.id)
         return events.count < 2 * Self.windowEvents ? [] : remove(keeping: Self.windowEvents)
     }
 
     /// Removes and returns all but the newest `count` events.
     mutating func remove(keeping count: Int) -> [Event] {
-        defer { events.removeFirst(events.count - count) }
-        return Array(events.dropLast(count))
+        let removed = Array(events.dropLast(count))
+        events.removeFirst(removed.count)
+        ids.subtract(removed.map(\.id))
+        return removed
     }
 
     private func earlierIndex(for event: Event) -> Int? {
-        guard event.slot == nil, !event.parents.isEmpty,
-            event.parents.allSatisfy({ parent in events.reversed().contains { $0.id == parent } })
+        guard event.slot == nil, !event.parents.isEmpty, ids.isSuperset(of: event.parents)
         else { return nil }
         let required = event.parents + [event.redacts, event.relatesTo].compactMap { $0 }
         guard let bound = events.lastIndex(where: { $0.isOutlier || required.contains($0.id) })
