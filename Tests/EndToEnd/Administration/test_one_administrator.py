@@ -108,7 +108,9 @@ def test_moderator_can_open_only_files_that_another_user_reported(context):
     assert api.ok("media.quarantine", uri=abbreviated) == {"uri": abbreviated, "quarantined": True}
     with pytest.raises(Refused, match="404"):
         media.download(anna, uri.removeprefix("mxc://"))
-    assert api.status("media.quarantine", uri=uri[:-11] + "...") == 400, "a longer prefix would reveal the ID"
+    # Imported IDs have other lengths, so a longer prefix is valid. It must not confirm a guess of the next character.
+    for guess in (uri[-12], "a" if uri[-12] != "a" else "b"):
+        assert api.status("media.quarantine", uri=f"{uri[:-12]}{guess}...") == 404, "a longer prefix would reveal the ID"
     assert listed_after_report_by(bert) == uri
     assert _run_with_approval(api, "media.purge", uri=abbreviated)["files_removed"] == 1
 

@@ -61,6 +61,7 @@ struct ConfigurationTests {
         let counts = [
             "count", "passes", "hashes", "depth", "connections", "streams", "resets", "polls",
             "items", "invites", "events", "devices", "rules", "filters", "rooms", "logins", "burst",
+            "keys_per",
         ]
         for section in ConfigurationSchema.sections {
             for setting in section.settings where Int(setting.show(Configuration())) != nil {

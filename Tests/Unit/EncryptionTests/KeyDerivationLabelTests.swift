@@ -63,6 +63,8 @@ struct KeyDerivationLabelTests {
         .holdExportTicket: "bae6f611c8f4f1c52ebe8e6903eba57d22b153b38397945340356957ec9dbb36",
         .refreshTokenMAC: "a9fa6a2eb82472836bf5a73895cf56b2e9f9c9651aef67e457e081bfcd5aa3e4",
         .refreshTokenSecret: "30fbb213a2b0b7889f9d1f549cb73a1e5304566e40b2faf2f30a8804329c99a3",
+        .importedTokenName: "01b1e675761c2dd55d51926fcd73ad5dba5dc88ac1c71f6cb983267daa8d7067",
+        .importedTokenKey: "f415b3593880bf7693290a7a254e552d64b62e90ee7239899b6b439d69e0822f",
         .recoveryCode: "9fba7e94ab751fe00bd698ad4f997e502a81377266ef08f6f201248930acb861",
         .externalIdentity: "85c2e068caa99c38e96b099d9855114c0c9084fd5396a0cb2785b43b301fc90c",
         .passkeyChallenge: "b5e215e305d1e693a7b5f22810c3b51a2e7a268712d083570c0852c3879d9d4d",
