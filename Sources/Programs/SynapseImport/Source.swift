@@ -10,6 +10,8 @@ struct Source {
     let target: ConversionTarget
     let serverName: String
     let database: any Database
+    /// The database with the state groups, which is usually `database`.
+    let stateDatabase: any Database
     /// The start of the conversion, in the unit of Synapse's timestamps.
     let nowMilliseconds = Int64(WallTime.now.milliseconds)
 
@@ -36,7 +38,9 @@ struct Source {
         self.configuration = configuration
         self.target = target
         serverName = name
-        database = try configuration.openDatabase()
+        database = try configuration.openDatabase(of: "main")
+        stateDatabase =
+            configuration.hasStateDatabase ? try configuration.openDatabase(of: "state") : database
         try checkStopped()
     }
 

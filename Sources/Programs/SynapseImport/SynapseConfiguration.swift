@@ -57,12 +57,15 @@ struct SynapseConfiguration {
         return found
     }
 
-    func openDatabase() throws -> any Database {
-        // Synapse can keep its state groups in a second database, which the import does not need.
-        let main = self["databases"]?.entries.values.first {
-            $0["data_stores"]?.sequence?.contains { $0.string == "main" } ?? true
+    /// Whether Synapse keeps its state groups in a second database.
+    var hasStateDatabase: Bool { self["databases"]?.entries.count ?? 0 > 1 }
+
+    /// - Parameter store: The name of one of Synapse's data stores, `main` or `state`.
+    func openDatabase(of store: String) throws -> any Database {
+        let listed = self["databases"]?.entries.values.first {
+            $0["data_stores"]?.sequence?.contains { $0.string == store } ?? true
         }
-        guard let database = main ?? self["database"], let arguments = database["args"] else {
+        guard let database = listed ?? self["database"], let arguments = database["args"] else {
             throw missing("database")
         }
         if database["name"]?.string ?? "sqlite3" == "sqlite3" {

@@ -1,14 +1,17 @@
 """Makes a race between two requests to Synapse deterministic, so that a room forks in every run."""
 
+import json
 import socket
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
+from pathlib import Path
 
 _FIELD = "org.example.gate"
+_PARENTS = Path("parents.json")
 
 
 class Gate:
-    """A Synapse module that delays a marked event after Synapse has chosen the event's parents."""
+    """A Synapse module that delays a marked event after Synapse has chosen its parents, or chooses the parents."""
 
     def __init__(self, config, api):
         async def wait(event, state):
@@ -16,7 +19,22 @@ class Gate:
                 await api.http_client.get_json(f"http://127.0.0.1:{port}/")
             return True, None
 
+        async def parents(room, newest=api._store.get_prev_events_for_room):
+            return json.loads(_PARENTS.read_text()) if _PARENTS.exists() else await newest(room)
+
         api.register_third_party_rules_callbacks(check_event_allowed=wait)
+        api._store.get_prev_events_for_room = parents
+
+
+@contextmanager
+def branching(synapse, *parents):
+    """Makes the events of the block children of `parents`, as a federated server would that knows no newer event."""
+    path = synapse.folder / _PARENTS
+    path.write_text(json.dumps(parents))
+    try:
+        yield
+    finally:
+        path.unlink()
 
 
 @contextmanager

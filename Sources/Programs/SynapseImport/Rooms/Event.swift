@@ -1,4 +1,7 @@
+import Encryption
 import MatrixModel
+import MatrixRules
+import Primitives
 
 /// An event without the content that Synapse removes when a client reads the event.
 struct Event {
@@ -15,6 +18,8 @@ struct Event {
     var depth: Int64 = 0
     /// The `prev_events`.
     var parents: [EventID] = []
+    /// The key of Synapse's state after the event, or nil for an outlier or an inserted event.
+    var stateGroup: Int64?
     var relatesTo: EventID?
     var redacts: EventID?
     /// Whether the event is outside Synapse's timeline, for example after a history purge.
@@ -31,6 +36,10 @@ struct Event {
 
     var membership: String? { slot?.type == "m.room.member" ? text("membership") : nil }
 
+    var historyVisibility: HistoryVisibility {
+        HistoryVisibility(orShared: text("history_visibility"))
+    }
+
     /// The reason why neither the event nor a copy of it can be imported.
     var defect: String? {
         if UserID(sender.raw) == nil || type.utf8.count > identifierBytesMax
@@ -43,5 +52,26 @@ struct Event {
             return "Synapse does not show events of this type in the timeline."
         }
         return nil
+    }
+}
+
+extension Event {
+    /// Creates a state event that Synapse does not have. Its ID is the digest of `name`, so it is
+    /// the same in every conversion and reveals nothing about the content.
+    init(
+        insertedAs name: String,
+        in slot: StateSlot,
+        sender: UserID,
+        content: [UInt8],
+        reason: String
+    ) {
+        self.init(
+            id: EventID(referenceHash: Digest(of: Array(name.utf8)).bytes),
+            type: slot.type,
+            slot: slot,
+            sender: sender,
+            content: content,
+            changes: [reason]
+        )
     }
 }

@@ -72,6 +72,8 @@ struct EventReader {
         return """
             SELECT e.event_id, e.type, e.state_key, e.sender, e.origin_server_ts, e.stream_ordering,
                 e.depth, e.outlier, j.json, j.internal_metadata,
+                (SELECT state_group FROM event_to_state_groups x WHERE x.event_id = e.event_id
+                    AND NOT e.outlier) AS state_group,
                 EXISTS (SELECT 1 FROM rejections x WHERE x.event_id = e.event_id) AS is_rejected,
                 EXISTS (SELECT 1 FROM erased_users x WHERE x.user_id = e.sender) AS is_erased,
                 EXISTS (SELECT 1 FROM redactions r WHERE r.redacts = e.event_id
@@ -112,6 +114,7 @@ struct EventReader {
             order: row.integer("stream_ordering") ?? 0,
             depth: row.integer("depth") ?? 0,
             parents: parents ?? [],
+            stateGroup: row.integer("state_group"),
             relatesTo: json?["content"]?["m.relates_to"]?["event_id"]?.string.flatMap {
                 EventID($0)
             },

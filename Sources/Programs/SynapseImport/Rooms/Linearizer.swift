@@ -1,4 +1,3 @@
-import Encryption
 import MatrixModel
 import Primitives
 
@@ -202,7 +201,6 @@ final class Linearizer {
         state[slot] = Entry(origin: event.id, sender: event.sender, membership: event.membership)
     }
 
-    /// The new ID is the same in every conversion, and reveals nothing about the content.
     private func insert(
         _ content: [UInt8],
         in slot: StateSlot,
@@ -210,16 +208,13 @@ final class Linearizer {
         reason: String
     ) throws {
         insertedCount += 1
-        let id = EventID(
-            referenceHash: Digest(of: Array("\(events.room) \(insertedCount)".utf8)).bytes
-        )
+        let name = "\(events.room) \(insertedCount)"
         let event = Event(
-            id: id,
-            type: slot.type,
-            slot: slot,
+            insertedAs: name,
+            in: slot,
             sender: sender,
             content: content,
-            changes: [reason]
+            reason: reason
         )
         // The report already lists the original of an event that cannot be imported.
         if event.defect == nil { try timeline.hold(event, in: slot) }

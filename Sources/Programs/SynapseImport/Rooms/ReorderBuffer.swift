@@ -5,7 +5,7 @@ import Primitives
 ///
 /// Synapse derives the readers of a message from its own branch, and paginates by depth. In stream
 /// order, a user who joined concurrently could read the message, and a stored pagination token could
-/// skip it. State events keep their order.
+/// skip it. State events keep their order. `VisibilityGuard` protects the events that cannot move.
 struct ReorderBuffer {
     /// The number of events that a message can always move past.
     private static let windowEvents = 256

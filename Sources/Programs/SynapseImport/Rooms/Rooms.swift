@@ -120,7 +120,12 @@ struct Rooms {
                 "published": .bool(isPublished), "aliases": .array(aliases),
             ]
         )
-        let timeline = try TimelineWriter(source, room: id, archive: archive)
+        let timeline = try TimelineWriter(
+            source,
+            events: events,
+            creator: create.sender,
+            archive: archive
+        )
         try Linearizer(source, events: events, timeline: timeline).write(startingWith: create)
         try timeline.writeReceipts(of: accounts.registered)
     }

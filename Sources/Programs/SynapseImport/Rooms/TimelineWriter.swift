@@ -13,14 +13,16 @@ final class TimelineWriter {
     /// The state that must precede the next event of Synapse's timeline.
     private var held: [StateSlot: Event] = [:]
     private var buffer = ReorderBuffer()
+    private var visibility: VisibilityGuard
     private var last: (id: EventID?, order: Int64, timestamp: Int64) = (nil, 0, 0)
     private var isPublic = false
     private var eventsWithReceipts: Set<EventID> = []
     /// For each event with a receipt, the last written event up to that event.
     private var receiptTargets: [EventID: EventID] = [:]
 
-    init(_ source: Source, room: RoomID, archive: ArchiveWriter) throws {
-        (self.source, self.room, self.archive) = (source, room, archive)
+    init(_ source: Source, events: EventReader, creator: UserID, archive: ArchiveWriter) throws {
+        (self.source, self.room, self.archive) = (source, events.room, archive)
+        visibility = VisibilityGuard(source, events: events, creator: creator)
         try source.database.forEach(
             "SELECT event_id FROM receipts_linearized WHERE room_id = $1",
             room.raw
@@ -62,6 +64,7 @@ final class TimelineWriter {
     func finish() throws {
         try flush()
         try buffer.remove(keeping: 0).forEach(write)
+        try visibility.finish().forEach(add)
     }
 
     func writeReceipts(of users: Set<UserID>) throws {
@@ -104,10 +107,15 @@ final class TimelineWriter {
     }
 
     private func write(_ event: Event) throws {
+        try visibility.insertions(before: event).forEach(add)
         if let reason = event.omission { return try omit(event, reason) }
         guard !isPublic || event.slot != nil || event.type != "m.call.invite" else {
             return try omit(event, "Synapse hides call invitations in public rooms.")
         }
+        try add(event)
+    }
+
+    private func add(_ event: Event) throws {
         let claimed = event.timestamp ?? last.timestamp
         last = (
             event.id, max(last.order, event.order), min(max(claimed, 0), source.nowMilliseconds)
