@@ -40,6 +40,17 @@ package enum CombiningMarks {
         }
     }
 
+    /// Returns `text` without the non-starters that exceed `runLimit`.
+    package static func trim(_ text: String) -> String {
+        var run = 0
+        return String(
+            text.unicodeScalars.filter {
+                run = isNonStarter($0) ? run + 1 : 0
+                return run <= runLimit
+            }
+        )
+    }
+
     /// Returns whether the canonical decomposition of `scalar` begins with a non-starter.
     package static func isNonStarter(_ scalar: Unicode.Scalar) -> Bool {
         switch scalar.value {

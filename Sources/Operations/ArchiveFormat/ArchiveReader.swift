@@ -191,16 +191,7 @@ extension JSONView {
     /// Writes the value with 0 for what is nested deeper than `depth`, and without the
     /// combining marks that exceed `CombiningMarks.runLimit`. The text never grows.
     fileprivate func writeSimplified(depth: Int, into writer: inout JSONWriter) {
-        func trimmed(_ text: String) -> String {
-            var run = 0
-            return String(
-                text.unicodeScalars.filter {
-                    run = CombiningMarks.isNonStarter($0) ? run + 1 : 0
-                    return run <= CombiningMarks.runLimit
-                }
-            )
-        }
-        if let string { return writer.string(trimmed(string)) }
+        if let string { return writer.string(CombiningMarks.trim(string)) }
         guard isArray || isObject else { return writer.raw(rawBytes) }
         guard depth > 0 else { return writer.int(0) }
         guard isObject else {
@@ -211,7 +202,7 @@ extension JSONView {
         var keys: Set<ByteString> = []
         writer.object {
             for member in members {
-                let key = trimmed(member.key)
+                let key = CombiningMarks.trim(member.key)
                 guard keys.insert(ByteString(key)).inserted else { continue }
                 $0.key(key)
                 member.value.writeSimplified(depth: depth - 1, into: &$0)

@@ -178,7 +178,8 @@ package struct Subprocess: Sendable {
         environment: [String]? = nil,
         input: Stream = .inherited,
         includingErrors: Bool = false,
-        preservedSignals: [Int32] = []
+        preservedSignals: [Int32] = [],
+        diesWithThread: Bool = false
     ) throws(Failure) -> (process: Subprocess, output: Int32) {
         let (reader, writer) = try makePipe()
         defer { close(writer) }
@@ -189,7 +190,8 @@ package struct Subprocess: Sendable {
                 input: input,
                 output: .descriptor(writer),
                 error: includingErrors ? .descriptor(writer) : .inherited,
-                preservedSignals: preservedSignals
+                preservedSignals: preservedSignals,
+                diesWithThread: diesWithThread
             )
             return (process, reader)
         } catch {

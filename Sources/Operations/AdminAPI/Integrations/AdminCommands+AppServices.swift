@@ -109,6 +109,7 @@ extension AdminCommands {
             let sender = try gateway.bridgedUserID(registration.senderLocalpart)
             let adopts = try await checkNames(of: registration, sender, replacing: service, others)
             var (broad, reach) = (registration.isBroad, registration.reach)
+            let takeover = adopts ? ["Takes over existing bridged users or aliases"] : []
             var changes: [String]?
             if let service, let old = service.appService {
                 // A caller who chooses new tokens can act as the service.
@@ -117,18 +118,17 @@ extension AdminCommands {
                     registration.json[key]?.bool.map { "\(key)=\($0)" } ?? key
                 }
                 if rotates { listed.append("tokens") }
-                if adopts { listed.append("takes over existing bridged users or aliases") }
+                listed += takeover
                 broad = rotates || registration.exceeds(old)
                 reach = "Changes: [\(listed.joined(separator: ", "))]. \(reach)"
                 changes = listed
-            } else if adopts {
-                (broad, reach) = (true, "Takes over existing bridged users or aliases. \(reach)")
+            } else if let text = takeover.first {
+                (broad, reach) = (true, "\(text). \(reach)")
             }
             return AppServiceResponse(
                 name: name,
                 account: sender.raw,
-                rights: registration.rights
-                    + (adopts ? ["It takes over existing bridged users or aliases."] : []),
+                rights: registration.rights + takeover,
                 broad: broad,
                 reach: reach,
                 changes: changes

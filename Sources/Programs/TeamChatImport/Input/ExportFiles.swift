@@ -108,7 +108,7 @@ private final class Listing {
 
     private func add(_ name: String, size: Int, _ location: ExportFile.Location) throws {
         // `ExportJSON` changes the references to the file in the same way.
-        let name = name.withoutExcessiveMarks
+        let name = CombiningMarks.trim(name)
         let parts = Files.components(of: name)
         guard name.utf8.first != 0x2F, !parts.contains("..") else {
             throw refusal(name, "leads outside the export")

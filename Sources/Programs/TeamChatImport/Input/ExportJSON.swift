@@ -68,7 +68,7 @@ enum ExportJSON {
             unescaped += rest.prefix(count)
             rest = rest.dropFirst(count)
         }
-        return Array(String(decoding: unescaped, as: UTF8.self).withoutExcessiveMarks.utf8)
+        return Array(CombiningMarks.trim(String(decoding: unescaped, as: UTF8.self)).utf8)
     }
 
     /// Empties the arrays and objects at the maximum depth, but keeps their line breaks.
@@ -101,17 +101,6 @@ extension JSONView {
 }
 
 extension String {
-    /// The text without the combining marks that exceed `CombiningMarks.runLimit`.
-    var withoutExcessiveMarks: String {
-        var run = 0
-        return String(
-            unicodeScalars.filter {
-                run = CombiningMarks.isNonStarter($0) ? run + 1 : 0
-                return run <= CombiningMarks.runLimit
-            }
-        )
-    }
-
     /// The first 255 bytes with spaces in place of control characters, for a name or an error.
     var singleLine: String {
         let scalars = prefix(bytes: 255).unicodeScalars.map {

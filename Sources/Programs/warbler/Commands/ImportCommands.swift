@@ -155,9 +155,10 @@ struct LoaderOptions: ParsableArguments {
         // An import of several hours must survive the loss of its terminal.
         signal(SIGHUP, SIG_IGN)
         let (writer, archive) = try Subprocess.startPiped(
-            ["setpriv", "--pdeathsig", "KILL"] + program,
+            program,
             input: input,
-            preservedSignals: [SIGHUP]
+            preservedSignals: [SIGHUP],
+            diesWithThread: true
         )
         defer { close(archive) }
         try load(from: archive) { problem in
