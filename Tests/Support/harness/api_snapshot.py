@@ -18,10 +18,6 @@ def normalize(body):
     return _CLOCKS.sub(rb'"\1":0', body)
 
 
-def _rooms_of(client):
-    return client.get("/_matrix/client/v3/joined_rooms")["joined_rooms"]
-
-
 def paths(client, rooms, account_data_types=()):
     """Yields the paths to request for one user."""
     # Presence is not stored in any log, and the requests themselves change it.
