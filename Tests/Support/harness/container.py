@@ -62,7 +62,7 @@ def _storage(directory, run_directory):
     return {"CONTAINERS_STORAGE_CONF": str(settings)}
 
 
-def _build(output, base_tarball):
+def _build(output, base_tarball, *arguments):
     buildah, base = program("buildah"), f"localhost/debian:{_fingerprint(base_tarball)}"
     environment = {**_storage(_CACHE, _CACHE / "run"), "BUILDAH_ISOLATION": "chroot", "WARBLER_BASE_IMAGE": base}
     with patch.dict(os.environ, environment):
@@ -71,26 +71,40 @@ def _build(output, base_tarball):
             container = _run(buildah, "from", "scratch")
             _run(buildah, "add", container, base_tarball, "/")
             _run(buildah, "commit", "--rm", "--format", "docker", container, base)
-        package(output, "image")
+        package(output, *arguments)
         # Buildah 1.28 leaves a container behind for a stage without instructions.
         _run(buildah, "rm", "--all")
         _run(buildah, "rmi", "--prune")
+
+
+@contextmanager
+def _locked_cache():
+    _CACHE.mkdir(exist_ok=True)
+    with (_CACHE / "lock").open("w") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        yield
+
+
+def package_with_image(output, *arguments):
+    """Like `package`, but with the base image and the cached layers that the artifact `image` needs."""
+    base_tarball = cached_root("base.tar")
+    with _locked_cache():
+        _build(output, base_tarball, *arguments)
+    return output
 
 
 def cached_image():
     """Returns the result of `Deploy/package image`. It is built again only if one of its inputs has changed."""
     base_tarball = cached_root("base.tar")
     inputs = [Path(binary("warblerd")), Path(binary("warbler")), base_tarball, *(REPOSITORY / name for name in _INPUTS)]
-    _CACHE.mkdir(exist_ok=True)
-    with (_CACHE / "lock").open("w") as lock:
-        fcntl.flock(lock, fcntl.LOCK_EX)
+    with _locked_cache():
         output = _CACHE / f"output-{_fingerprint(*inputs)}"
         # Deploy/package writes the checksums last.
         if not (output / "SHA256SUMS").exists():
             # The previous archive remains, because a test that is running may be about to load it.
             for old in sorted(_CACHE.glob("output-*"), key=os.path.getmtime)[:-1]:
                 shutil.rmtree(old)
-            _build(output, base_tarball)
+            _build(output, base_tarball, "image")
         (archive,) = output.glob("warbler-*.image.tar")
     return Image(archive, "localhost/warbler:" + archive.name.removeprefix("warbler-").removesuffix(".image.tar"))
 

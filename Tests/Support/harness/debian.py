@@ -1,4 +1,4 @@
-"""Disposable Debian 12 machines without Swift, which run in systemd-nspawn on a private network."""
+"""Disposable Debian machines without Swift, which run in systemd-nspawn on a private network."""
 
 import ctypes
 import os
@@ -29,7 +29,7 @@ _LAUNCH = """
 
 
 def cached_root(name):
-    """Returns the path of `base.tar` or `machine`, which `Tests/prepare full` builds."""
+    """Returns the path of `base.tar`, `machine` or `debian13`, which `Tests/prepare full` builds."""
     if os.geteuid() != 0:
         raise needs_root("start a container")
     if not (ROOTS / name).exists():
@@ -37,10 +37,10 @@ def cached_root(name):
     return ROOTS / name
 
 
-def package(output, *artifacts):
+def package(output, *arguments):
     """Runs `Deploy/package` on the programs under test, and returns the directory `output`."""
     programs = Path(binary("warblerd")).parent
-    command = [REPOSITORY / "Deploy/package", "--programs", programs, "--output", output, "--fast", *artifacts]
+    command = [REPOSITORY / "Deploy/package", "--programs", programs, "--output", output, "--fast", *arguments]
     result = subprocess.run(command, capture_output=True, text=True)
     assert result.returncode == 0, result.stdout + result.stderr
     return output
@@ -50,17 +50,19 @@ class Machine:
     """A copy-on-write clone of the cached root. Leaving the `with` block powers it off.
 
     Without `systemd`, the machine has no service manager, like a container. `binds` maps directories of the
-    host to read-only directories of the machine. Each start empties /run and /tmp.
+    host to read-only directories of the machine. Each start empties /run and /tmp. `root` is another directory
+    to clone. An `online` machine shares the host's network.
     """
 
-    def __init__(self, directory, systemd=True, binds=None):
+    def __init__(self, directory, systemd=True, binds=None, root=None, online=False):
         self.directory = directory
         self.systemd = systemd
         self.binds = binds or {}
         #: The host's process ID of the machine's first process.
         self.pid = None
         self._nspawn = None
-        self._lower = cached_root("machine")
+        self._lower = root or cached_root("machine")
+        self._network = [] if online else ["--private-network"]
         hierarchies = [Path("/sys/fs/cgroup", name) for name in ("systemd", "unified")]
         hierarchies = [path for path in hierarchies if path.is_dir()] or [Path("/sys/fs/cgroup")]
         self._cgroups = [path / f"{directory.parent.name}-{directory.name}" for path in hierarchies]
@@ -77,14 +79,15 @@ class Machine:
         """Starts the machine, and waits until systemd has started all enabled units."""
         for group in self._cgroups:
             group.mkdir()
-        # The root's own systemd-nspawn runs with the root's libraries, so the host needs no systemd.
-        loader = next(self._lower.glob("usr/lib/*-linux-*/ld-linux-*"))
+        # The cached root's systemd-nspawn runs with that root's libraries, so the host needs no systemd.
+        tools = cached_root("machine")
+        loader = next(tools.glob("usr/lib/*-linux-*/ld-linux-*"))
         command = [
             program("unshare", "util-linux"), "--mount", "sh", "-ec", _LAUNCH, "launch",
             self._lower, self.directory, " ".join(map(str, self._cgroups)),
             loader, "--library-path", f"{loader.parent}:{loader.parent}/systemd",
-            self._lower / "usr/bin/systemd-nspawn", "--directory", self.directory / "root", "--machine=machine",
-            "--register=no", "--keep-unit", "--private-network", "--console=pipe", "--link-journal=no",
+            tools / "usr/bin/systemd-nspawn", "--directory", self.directory / "root", "--machine=machine",
+            "--register=no", "--keep-unit", *self._network, "--console=pipe", "--link-journal=no",
             "--system-call-filter=landlock_create_ruleset landlock_add_rule landlock_restrict_self",
             *(f"--bind-ro={source}:{target}" for source, target in self.binds.items()),
             *(["--boot"] if self.systemd else ["--as-pid2", "sh", "-c", "touch /run/booted; exec sleep infinity"]),
