@@ -17,7 +17,10 @@ _MERMAID = "assets/mermaid.js"
 
 def _parse(text):
     """Returns the elements of a page, without its comments."""
-    html = MarkdownIt("commonmark").enable("table").render(text)
+    parser = MarkdownIt("commonmark").enable("table")
+    # MkDocs would not find a Chinese anchor in its percent-encoded form.
+    parser.normalizeLink = str
+    html = parser.render(text)
     try:
         return ElementTree.fromstring(f"<div>{html}</div>")
     except ElementTree.ParseError as error:
