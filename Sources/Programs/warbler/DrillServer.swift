@@ -5,7 +5,6 @@ import KeyFiles
 import MatrixModel
 import Platform
 import Primitives
-import Synchronization
 
 /// A temporary server for a restore drill or an export. It is restored into its own directory,
 /// which is deleted afterwards.
@@ -14,11 +13,6 @@ final class DrillServer {
 
     private static let prefix = "warbler-drill-"
     private static let keyVariable = "WARBLER_DRILL_KEY"
-    private static let signals = [SIGINT, SIGTERM, SIGHUP]
-    private static let interruption = Atomic(false)
-    /// Whether a signal interrupted the drill. An interrupted drill is not evidence about the
-    /// backup.
-    static var wasInterrupted: Bool { interruption.load(ordering: .relaxed) }
 
     private let directory: String
     /// The root key, which is passed only in the environment of the child processes. Data that a
@@ -45,15 +39,7 @@ final class DrillServer {
             as: UTF8.self
         )
         // An interrupted drill ends when its child processes exit, and then cleans up.
-        _ = Self.wasInterrupted
-        for number in Self.signals {
-            signal(number) { _ in DrillServer.interruption.store(true, ordering: .relaxed) }
-            // Otherwise the wait for a child would continue without passing the signal on.
-            var action = sigaction()
-            sigaction(number, nil, &action)
-            action.sa_flags &= ~SA_RESTART
-            sigaction(number, &action, nil)
-        }
+        Interruption.install(for: [SIGINT, SIGTERM, SIGHUP])
     }
 
     /// Deletes the directory of an earlier drill, unless a running process holds the lock in it.
@@ -182,12 +168,12 @@ final class DrillServer {
     private func wait(for child: Subprocess) -> Subprocess.ExitStatus {
         child.wait {
             // The signal may have been sent to this process only.
-            if Self.wasInterrupted { child.send(SIGTERM) }
+            if Interruption.hasOccurred { child.send(SIGTERM) }
         }
     }
 
     private static func checkInterruption() throws {
-        if wasInterrupted { throw DrillError(message: "the command was interrupted") }
+        if Interruption.hasOccurred { throw DrillError(message: "the command was interrupted") }
     }
 
     private func start(

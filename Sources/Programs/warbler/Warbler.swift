@@ -42,7 +42,7 @@ struct Warbler: ParsableCommand {
             """,
         version: BuildInfo.versionLine(of: "warbler"),
         subcommands: [
-            SetupCommand.self, LoginCommand.self, LogoutCommand.self,
+            SetupCommand.self, DemoCommand.self, LoginCommand.self, LogoutCommand.self,
             UserCommands.self, RoomCommands.self, ReportCommands.self, MediaCommands.self,
             GroupCommands.self, LDAPCommands.self, AuditCommands.self, StatusCommand.self,
             HealthCommand.self,

@@ -98,7 +98,8 @@ struct BackupDrillCommand: ParsableCommand {
         do {
             node.show(try drill(on: server, with: recoveryFile, into: &result))
         } catch {
-            guard !DrillServer.wasInterrupted else {
+            // An interrupted drill is not evidence about the backup.
+            guard !Interruption.hasOccurred else {
                 throw Outcome.fail(
                     "The restore drill was interrupted. No result was recorded.",
                     Outcome.interrupted
