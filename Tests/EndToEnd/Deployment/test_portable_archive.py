@@ -68,6 +68,15 @@ def test_archive_contains_the_libraries_with_their_licences(debian13):
     assert (licences / "common-licenses/Apache-2.0").exists()
 
 
+def test_ordinary_user_runs_the_demonstration_on_debian_13(context, debian13):
+    _unpack(debian13, "/home/anna/any name", user="anna")
+    output = debian13.run("/home/anna/any name/bin/warbler", "demo", input="kill\nrestore\n", user="anna").stdout
+    context.note(re.search(r"ready after .* s", output)[0])
+    crash, restore = [tuple(map(int, pair)) for pair in re.findall(r"Read back (\d+) of (\d+) acknowledged", output)]
+    assert crash[0] == crash[1] > 0 and restore[0] > 0, output
+    assert debian13.shell("find /tmp /var/tmp -user anna") == ""
+
+
 def test_ordinary_user_keeps_a_server_on_debian_13(debian13):
     _unpack(debian13, "/home/anna/.local", user="anna")
     debian13.run("/home/anna/.local/bin/warbler", "setup", "--server-name", "localhost", user="anna")
