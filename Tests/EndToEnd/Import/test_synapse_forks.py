@@ -6,10 +6,12 @@ from urllib.parse import quote
 
 import pytest
 
+from harness import archives
 from harness.matrix import Client, Refused
 from harness.synapse import Synapse
 from harness.synapse_gate import branching
-from harness.synapse_import import TARGET, report, run_import
+from harness.synapse_import import TARGET, convert, report, run_import
+from harness.synapse_world import user_id
 
 pytestmark = pytest.mark.timeout(600)
 
@@ -76,7 +78,15 @@ def _populate(synapse, clients):
     for room in rooms:
         for name in MEMBERS:
             clients[name].join(room.id)
-    return rooms
+
+    departed = ForkedRoom(synapse, clients, "joined")
+    for name in MEMBERS:
+        departed.set_membership(0, name, "join")
+    departed.heads[1] = departed.heads[0]
+    departed.set_membership(0, "ben", "leave")
+    for _ in range(3):
+        departed.say(1)
+    return [*rooms, departed]
 
 
 def _timeline(client, room):
@@ -124,3 +134,17 @@ def test_no_event_of_a_fork_gains_a_reader(context, database):
             and event["type"] != VISIBILITY and event.get("state_key") != clients[name].user
         ]  # fmt: skip
     assert disclosed == []
+
+
+def test_member_who_forks_a_room_again_and_again_does_not_stop_the_import(context):
+    synapse = Synapse(context).start()
+    room = ForkedRoom(synapse, {"anna": Client.register(synapse.port, "anna")}, "invited")
+    for number in range(200):
+        room.add(0, "anna", f"state/m.room.member/{user_id(number)}", {"membership": "invite"})
+    for number in range(55):
+        room.add(1, "anna", "state/org.example.stale/" + str(number), {"number": number})
+        room.say(0)
+    synapse.stop()
+    _, records = archives.read(convert(synapse, context.scratch / "archive.tar"))
+    events = {record["event_id"] for record in records if record["record"] == "event"}
+    assert room.messages <= events and 20_000 < len(events) < 21_500

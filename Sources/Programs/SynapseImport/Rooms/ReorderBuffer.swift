@@ -35,8 +35,11 @@ struct ReorderBuffer {
         guard event.slot == nil, !event.parents.isEmpty, ids.isSuperset(of: event.parents)
         else { return nil }
         let required = event.parents + [event.redacts, event.relatesTo].compactMap { $0 }
-        guard let bound = events.lastIndex(where: { $0.isOutlier || required.contains($0.id) })
-        else { return nil }
+        // A former member must not gain a message that Synapse stored after the departure.
+        let bound = events.lastIndex {
+            $0.isOutlier || required.contains($0.id) || ["leave", "ban"].contains($0.membership)
+        }
+        guard let bound else { return nil }
         // A corrective event has no parents, and belongs to no branch.
         return events[(bound + 1)...].firstIndex {
             !$0.parents.isEmpty && ($0.slot != nil || $0.depth > event.depth)

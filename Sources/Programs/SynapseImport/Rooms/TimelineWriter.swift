@@ -106,16 +106,13 @@ final class TimelineWriter {
         if eventsWithReceipts.contains(event.id) { receiptTargets[event.id] = last.id }
     }
 
-    private func write(_ event: Event) throws {
-        try visibility.insertions(before: event).forEach(add)
+    private func write(_ event: Event) throws { try visibility.protect(event).forEach(add) }
+
+    private func add(_ event: Event) throws {
         if let reason = event.omission { return try omit(event, reason) }
         guard !isPublic || event.slot != nil || event.type != "m.call.invite" else {
             return try omit(event, "Synapse hides call invitations in public rooms.")
         }
-        try add(event)
-    }
-
-    private func add(_ event: Event) throws {
         let claimed = event.timestamp ?? last.timestamp
         last = (
             event.id, max(last.order, event.order), min(max(claimed, 0), source.nowMilliseconds)

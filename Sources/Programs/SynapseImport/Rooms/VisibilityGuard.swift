@@ -38,33 +38,44 @@ struct VisibilityGuard {
     private var masks: [StateSlot: JSONValue] = [:]
     private var insertedCount = 0
     /// Each switch between two branches repeats their masks, so the output needs a linear bound.
-    private var insertedMax = 10_000
+    private var masksLeft = 10_000
 
     init(_ source: Source, events: EventReader, creator: UserID) {
         (self.source, self.events, self.creator) = (source, events, creator)
     }
 
-    /// Returns the events that must precede `event`. Call it for each event in timeline order,
-    /// including the omitted ones.
-    mutating func insertions(before event: Event) throws -> [Event] {
-        insertedMax += 2
+    /// Returns `event`, preceded by the masks that it needs. Call it for each event in timeline
+    /// order, including the omitted ones.
+    mutating func protect(_ event: Event) throws -> [Event] {
+        var event = event
+        masksLeft += 1
         try follow(event)
-        guard event.omission == nil else { return [] }
+        guard event.omission == nil else { return [event] }
         var required = try event.stateGroup.map { try requiredMasks(in: $0) } ?? masks
-        guard let slot = event.slot else { return try apply(required) }
-        (required[slot], masks[slot]) = (nil, nil)
-        let inserted = try apply(required)
-        if slot == Self.visibilitySlot {
+        if let slot = event.slot { (required[slot], masks[slot]) = (nil, nil) }
+        if required.count(where: { masks[$0] != $1 }) > masksLeft {
+            guard event.slot != nil else {
+                event.omission = "The room has too many forks to hide the message as Synapse does."
+                return [event]
+            }
+            // The event became the current state, which Synapse showed to all members.
+            required = required.filter { masks[$0] == $1 || $0 == Self.visibilitySlot }
+        }
+        masksLeft = max(0, masksLeft - required.count { masks[$0] != $1 })
+        let inserted = apply(required)
+        if let slot = event.slot, slot == Self.visibilitySlot {
             (state[slot], visibility) = (event, event.historyVisibility)
-        } else if event.membership != nil, source.isLocal(UserID(trusted: slot.key)) {
+        } else if let slot = event.slot, event.membership != nil,
+            source.isLocal(UserID(trusted: slot.key))
+        {
             state[slot] = event
             candidates.insert(slot)
         }
-        return inserted
+        return inserted + [event]
     }
 
     /// Returns the events that remove the remaining masks.
-    mutating func finish() throws -> [Event] { try apply([:]) }
+    mutating func finish() -> [Event] { apply([:]) }
 
     /// Sets `branch` to Synapse's state after `event`.
     private mutating func follow(_ event: Event) throws {
@@ -114,14 +125,11 @@ struct VisibilityGuard {
     }
 
     /// Returns the events that replace the current masks with `required`.
-    private mutating func apply(_ required: [StateSlot: JSONValue]) throws -> [Event] {
+    private mutating func apply(_ required: [StateSlot: JSONValue]) -> [Event] {
         defer { masks = required }
         let changed = Set(masks.keys).union(required.keys).filter { masks[$0] != required[$0] }
-        return try changed.sorted().map { slot in
+        return changed.sorted().map { slot in
             insertedCount += 1
-            guard insertedCount <= insertedMax else {
-                throw events.inconsistency("It has too many forks in which the members differ")
-            }
             // Only the default visibility has no event.
             let original = state[slot]
             let standard: JSONValue = ["history_visibility": "shared"]
