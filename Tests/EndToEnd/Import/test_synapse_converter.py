@@ -163,6 +163,9 @@ def _check_identities(source):
     accounts = source.convert("--identities", file, sql=links, settings=settings).accounts
     assert accounts[source.ben]["identities"] == [{"provider": "ldap", "subject": "c"}]
     assert "identities" not in accounts[source.ana] and "password" not in accounts[source.ana]
+    addresses = f"INSERT INTO user_threepids VALUES ('{source.ana}', 'email', 'a@x', 1, 1), ('{source.ben}', 'email', 'b@x', 1, 1)"
+    accounts = source.convert("--identities", file, sql=addresses, settings=settings).accounts
+    assert "email" in accounts[source.ben] and "email" not in accounts[source.ana], "a link would bypass the provider"
     file.write_text("user_id,provider,subject\nben,ldap,c\n")
     assert "line 2" in source.refusal("--identities", file)
 

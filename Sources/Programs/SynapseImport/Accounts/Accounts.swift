@@ -107,9 +107,19 @@ struct Accounts {
                 fields[flag] = .bool(row.flag(flag))
             }
             fields["profile"] = try profile(of: row, reportingTo: archive)
-            fields["password"] = try password(of: row, reportingTo: archive)
-            fields["email"] = addresses[user]
+            let password = try password(of: row, reportingTo: archive)
+            fields["password"] = password
             fields["identities"] = identities[user].map(JSONValue.array)
+            // The identity provider may have disabled this user, and an emailed link would bypass it.
+            if password != .none || identities[user] != nil {
+                fields["email"] = addresses[user]
+            } else if addresses[user] != nil {
+                try archive.addNote(
+                    .omitted,
+                    "The email address belongs to a user without a password or a sign-on link.",
+                    subject: user.raw
+                )
+            }
             try archive.add(.account, fields)
         }
         for user in unregistered.sorted() {
