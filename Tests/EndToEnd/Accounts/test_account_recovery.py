@@ -309,6 +309,23 @@ def test_recovery_blocks_a_managed_address_until_the_user_confirms_it(context):
     assert visit(node, mail.wait_for(address, SUBJECT).link("/reset?")).fill(password=PASSWORD).status == 200
 
 
+def test_restore_does_not_return_the_address_that_a_deactivation_removed(context):
+    key = context.scratch / "recovery.key"
+    node = context.node("old", settings=SETTINGS).start()
+    node.cli("backup", "start", str(context.scratch / "backups"), "--recovery-file", str(key))
+    create(node, "anna")
+    assert cli_json(node, "user", "show", "anna")["email"]
+    wait_for_backup(node)
+    moment = restore_point()
+    node.cli("user", "deactivate", "anna", "--yes")
+    node.cli("user", "reactivate", "anna")
+    wait_for_backup(node)
+    node.stop()
+    node = context.node("new", settings=SETTINGS)
+    assert restore(node, key, moment=moment).returncode == 0
+    assert not cli_json(node.start(), "user", "show", "anna").get("email")
+
+
 def test_block_outlasts_restore_key_rotation_and_deactivation_and_spares_a_new_address(context):
     mail, key = MailServer(context), context.scratch / "recovery.key"
     node = context.node("old", settings=SETTINGS | mail.settings).start()

@@ -1,5 +1,6 @@
 package import MatrixModel
 package import Primitives
+import Projections
 
 /// A command that makes a deactivated account active again, without any credentials.
 package struct ReactivateAccount: UserCommand {
@@ -37,11 +38,14 @@ package struct ReactivateAccount: UserCommand {
             factors.revocationCount = account.passwordVersion + 1
             let profile = Profile(displayName: String(userID.localpart)).encoded
             let ciphertext = decider.encrypt(profile, .profile(userID), key)
+            let email = try decider.rows[decider.rows.keys.email(userID)] ?? .unset
+            // A restore replaces the deactivation with a lock, so these facts repeat its removals.
             let facts: [Fact] = [
                 .accountReactivated(AccountReactivated(userID: userID)),
                 try decider.setPassword("", of: userID, key),
                 decider.store(factors, of: userID, key),
                 .openIDTokensSet(OpenIDTokensSet(userID: userID, tokens: [])),
+                .emailSet(EmailSet(userID: userID, row: email)),
                 .profileSet(ProfileSet(userID: userID, ciphertext: ciphertext)),
                 // In a restore, this fact ends the lock that replaces the deactivation.
                 .accountLocked(AccountLocked(userID: userID, locks: account.restrictions)),
