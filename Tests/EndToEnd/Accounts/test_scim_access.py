@@ -76,6 +76,26 @@ def test_first_sign_on_matches_the_external_id_and_never_the_name(context):
         wait_for_audit_entry(node, action="scim.user", approval=approval, outcome="started")
 
 
+def test_new_address_needs_approval_if_digests_contain_text(context):
+    base = f"http://127.0.0.1:{free_port()}"
+    with Lemonldap(context.scratch / "provider", free_port(), f"{base}{PAGES}/callback/company") as provider:
+        settings = linking_settings(base, provider.issuer)
+        settings["server"]["email_digest"] = "with_text"
+        node = context.node(settings=settings).start()
+        scim = SCIM.with_new_owner(node)
+        doctor = scim.user("doctor", externalId="dwho")
+        app, browser = App([node.port], "PIGEON"), Browser([node.port])
+        browser.open(app.address())
+        visit_provider(browser, provider, "dwho")
+        app.exchange(redirect_parameters(browser.fill().headers["location"])["code"])
+
+        change = replace(emails=[{"value": "thief@corp.example"}])
+        scim.patch(doctor, change, status=403)
+        approve(node)
+        scim.patch(doctor, change)
+        assert show(node, "doctor")["email"] == "thief@corp.example"
+
+
 def test_token_gains_no_role_account_group_or_private_room(context):
     node = context.node(settings=linking_settings() | {"approvals": {"required_for": ["password_reset"]}}).start()
     scim = SCIM.with_new_owner(node)

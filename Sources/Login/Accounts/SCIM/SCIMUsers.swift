@@ -236,15 +236,19 @@ struct SCIMUsers: SCIMWriter {
         // The identifier was fixed together with the account, so it replaces no other user's access.
         if record.state == .creating, !isPrivileged, isUnused { return (new, true) }
         // An identity opens all rooms of the account. An address does so through the link for the
-        // first sign-in or a password reset, and otherwise follows the rule of `warbler user edit`.
+        // first sign-in, a password reset or a digest with text, and otherwise follows the rule of
+        // `warbler user edit`.
         // An account that no provider owns lacks a password only for a time, as during a recovery.
         let usesPassword = try await gateway.account(user).map { account in
             let factors = try account.factors()
             return try LoginRules(gateway).hasLocalPassword(account)
                 || factors.identities.allSatisfy { factors.userLinks.contains($0) }
         }
+        let opensMessages =
+            usesPassword == true
+            || gateway.policies.current.configuration.server.emailDigest == .withText
         let isGuarded =
-            change.identity != nil || isUnused || (change.email != nil && usesPassword == true)
+            change.identity != nil || isUnused || (change.email != nil && opensMessages)
             || gateway.settings.approvals.requiredFor.contains(.passwordReset)
         if isNameMatch || (change.isRecovery && isGuarded) {
             try await useApproval(of: wanted, for: user, adopting: isNameMatch)
