@@ -102,6 +102,36 @@ def test_compromised_removal_completes_for_a_node_that_was_removed_and_replaced(
     eventually(lambda: _keys(replacement)["compromised_generations"] == 3, "the new node has all generations")
 
 
+@pytest.mark.timeout(300)
+@pytest.mark.parametrize("has_backup", [False, True])
+def test_quorum_loss_recovery_does_not_trust_keys_whose_replacement_the_survivor_missed(context, has_backup):
+    cluster = Cluster(context, 3, {**FEW, "server": PUBLIC, "limits": None})
+    node, survivor, other = cluster.nodes.values()
+    anna = Client.register(survivor.port, "anna")
+    recovery = ["--recovery-file", str(context.scratch / "recovery")] if has_backup else []
+    if has_backup:
+        node.cli("backup", "start", str(context.scratch / "backup"), *recovery)
+        wait_for_backup(survivor)
+    survivor.stop()
+    cluster.wait_until(lambda status: has_lost_one_of_three(status) and status["quorum"] == "yes", node)
+    anna.clone(node.port).sync()
+    node.cli("keys", "rotate", "--cluster", "--compromised", "--yes", *recovery, timeout=120)
+    node.kill()
+    other.kill()
+    survivor.launch()
+    cluster.wait_until(lambda status: status["quorum"] != "yes", survivor)
+
+    if has_backup:
+        assert "cannot verify" in survivor.cli("cluster", "recover", "--yes", check=False, timeout=120).stderr
+    else:
+        assert "--compromised" in survivor.cli("cluster", "recover", timeout=120).stdout
+    survivor.cli("cluster", "recover", "--yes", "--force" if has_backup else "--compromised", timeout=120)
+    assert _keys(survivor)["compromised_generations"] == 1
+    with anna.clone() as client, pytest.raises(Refused, match="M_UNKNOWN_TOKEN"):
+        client.sync()
+    Client.login(survivor.port, anna.user).create_room()
+
+
 @pytest.mark.timeout(120)
 def test_single_node_replaces_compromised_keys_under_a_new_wrap_key(context):
     node = context.node(settings=FEW).start()

@@ -18,11 +18,17 @@ extension ClusterRecovery {
     /// The age up to which a manifest shows that its writer is running, in milliseconds.
     private static var recentMilliseconds: UInt64 { 60_000 }
 
+    /// A target and its newest manifest, which is nil if this node cannot verify it.
+    typealias Backup = (target: String, manifest: BackupManifest?)
+
     /// Returns why the unreachable nodes seem to be running, or nil if there is no evidence.
     ///
     /// The leader of the control partition writes the backup, so a manifest is compared with this
     /// node's copy of that partition. A region that lost its own voters long ago causes no alarm.
-    func evidenceOfRunningNodes(_ survivor: QuorumLossRecoverySource) throws -> String? {
+    func evidenceOfRunningNodes(
+        _ survivor: QuorumLossRecoverySource,
+        _ backups: [Backup]
+    ) throws -> String? {
         if let alarm = view.splitBrain.alarm { return alarm }
         if let voter = try voterBehindBrokenLink() {
             return "This node cannot reach the voter with the ID \(voter), but another node can. "
@@ -31,8 +37,13 @@ extension ClusterRecovery {
         }
         let contact = (survivor.completeUntil[.control] ?? .zero).wallTime
         let threshold = contact.adding(milliseconds: Self.contactMarginMilliseconds)
-        for (target, manifest) in newestManifests()
-        where manifest.latestClock.wallTime > threshold {
+        for (target, manifest) in backups {
+            guard let manifest else {
+                return "This node cannot verify the newest manifest of the backup \(target). The "
+                    + "other nodes have probably replaced stolen server keys after this node lost "
+                    + "contact, so the recovery would replace the keys too, and end all sessions."
+            }
+            guard manifest.latestClock.wallTime > threshold else { continue }
             // A node that has restarted knows only roughly when it lost contact.
             let isRecent =
                 manifest.writtenAt.adding(milliseconds: Self.recentMilliseconds) > WallTime.now
@@ -56,21 +67,31 @@ extension ClusterRecovery {
     }
 
     /// Returns the newest manifest of each backup target that can be read in time.
-    private func newestManifests() -> [(target: String, manifest: BackupManifest)] {
+    func readBackups() -> [Backup] {
         let node = view.node
         // The credentials of the targets are encrypted with a server key.
         guard case .found = node.key(ServerSecret.tokenMAC.rawValue),
             let plans = try? node.storedView().reader(.control).backupPlans()
         else { return [] }
         let source = SnapshotSource(node: node, directory: files.directory)
-        let found = Shared<[(target: String, manifest: BackupManifest)]>([])
+        let found = Shared<[Backup]>([])
         let reads = DispatchGroup()
         for (target, plan) in plans {
             DispatchQueue(label: "backup-check").async(group: reads) {
-                let manifest = try? source.backupKeys.newestManifest(
-                    in: source.open(target, by: plan, fence: nil)
-                )?.manifest
-                if let manifest { found.withLock { $0.append((target, manifest)) } }
+                guard let keys = try? source.backupKeys,
+                    let place = try? source.open(target, by: plan, fence: nil)
+                else { return }
+                do {
+                    let manifest = try place.newestManifest(
+                        signedBy: keys.anySigner,
+                        isStrict: true
+                    )
+                    if let manifest { found.withLock { $0.append((target, manifest)) } }
+                } catch ArchiveError.corrupt {
+                    found.withLock { $0.append((target, nil)) }
+                } catch {
+                    // A target that cannot be read is no evidence.
+                }
             }
         }
         _ = reads.wait(timeout: .now() + .seconds(Self.readTimeoutSeconds))

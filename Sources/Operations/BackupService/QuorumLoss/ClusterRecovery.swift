@@ -33,6 +33,10 @@ package struct ClusterRecovery: Sendable {
     }
 
     private static let lock = Mutex(())
+    private static let replacementNotice =
+        "The server keys will be replaced, which ends all sessions. "
+    private static let theftNotice =
+        "If a node was stolen, add --compromised, even if you have already replaced the keys. "
 
     private var node: RocksNode { view.node }
 
@@ -41,6 +45,13 @@ package struct ClusterRecovery: Sendable {
         _ progress: (JSONValue) -> Void
     ) throws(AdminFailure) -> ClusterRecoverResponse {
         try checkMajorityIsLost()
+        guard !request.compromised || node.featureLevel >= .integrations else {
+            throw .badArgument(
+                "Cannot replace the server keys during an upgrade. Block client access, recover "
+                    + "without --compromised, finalize the upgrade, and run "
+                    + "`warbler keys rotate --cluster --compromised`."
+            )
+        }
         do {
             // Recovery does not share the lock of drills, because a drill can take hours.
             let check = RebuildCheck(files, for: "recovery")
@@ -87,7 +98,12 @@ package struct ClusterRecovery: Sendable {
         let completeTime = survivor.agreed?.pointInTime ?? .zero
         // If the machine's clock was set back, the cluster continues after its last recorded time.
         let isAhead = completeTime.wallTime > WallTime.now
-        let obstacle = try findObstacle(survivor, isForced: request.force)
+        let backups = readBackups()
+        let obstacle = try findObstacle(survivor, backups, isForced: request.force)
+        // The other nodes may have replaced stolen keys after this node lost contact.
+        let replacesKeys =
+            request.compromised
+            || node.featureLevel >= .integrations && backups.contains { $0.manifest == nil }
         guard request.confirm else {
             return ClusterRecoverResponse(
                 completeUntil: Int64(completeTime.milliseconds),
@@ -95,6 +111,7 @@ package struct ClusterRecovery: Sendable {
                 nextStep: (isAhead ? "The cluster's clock is ahead of this machine's clock. " : "")
                     + "This was a dry run. Writes after \(utc(completeTime)) may be lost, "
                     + "and the other nodes will be removed permanently. "
+                    + (replacesKeys ? Self.replacementNotice : Self.theftNotice)
                     + (obstacle?.message ?? "To proceed, run `warbler cluster recover --yes`.")
             )
         }
@@ -124,10 +141,17 @@ package struct ClusterRecovery: Sendable {
         }
         // The other nodes may have returned while the copy was written.
         try checkMajorityIsLost()
-        if let obstacle = try findObstacle(survivor, isForced: request.force) { throw obstacle }
+        if let obstacle = try findObstacle(survivor, readBackups(), isForced: request.force) {
+            throw obstacle
+        }
         try checkNothingWasCommitted(since: survivor)
         let seal = try restored.seal()
         try seal.distrustGenerations(before: files.keyRings.seal.firstTrustedGeneration)
+        if replacesKeys {
+            // The node adds the generation that the seal demands before it serves clients.
+            let newest = try node.storedView().reader(.keys).serverKeyGenerations().last?.number
+            try seal.distrustGenerations(before: (newest ?? 0) + 1)
+        }
         isComplete = true
         if configuration.keys.provider == .env {
             let key = hexadecimal(root.secret.exposedBytes)
@@ -136,6 +160,9 @@ package struct ClusterRecovery: Sendable {
         try files.auditSpool.move(to: seal) { try RecoveredDirectory.commit(in: directory) }
         return ClusterRecoverResponse(
             completeUntil: Int64(completeTime.milliseconds),
+            nextStep: replacesKeys
+                ? "The server keys were replaced, and all sessions have ended. Continue with "
+                    + "`warbler guide RespondToStolenNode`." : nil,
             entries: Int64(written.records),
             corruptEntries: Int64(survivor.lost)
         )
@@ -190,6 +217,7 @@ package struct ClusterRecovery: Sendable {
     /// can proceed.
     private func findObstacle(
         _ survivor: QuorumLossRecoverySource,
+        _ backups: [Backup],
         isForced: Bool
     ) throws -> AdminFailure? {
         let status = try view.clusterStatus()
@@ -206,7 +234,9 @@ package struct ClusterRecovery: Sendable {
                     + "`warbler guide RecoverFromRegionLoss`."
             )
         }
-        guard !isForced, let evidence = try evidenceOfRunningNodes(survivor) else { return nil }
+        guard !isForced, let evidence = try evidenceOfRunningNodes(survivor, backups) else {
+            return nil
+        }
         return AdminFailure(
             .clusterSplit,
             evidence + " If you are sure that the other nodes are switched off, and "

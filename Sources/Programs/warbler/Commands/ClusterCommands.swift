@@ -361,10 +361,15 @@ struct ClusterRecover: ParsableCommand {
     @Flag(help: "Perform the recovery, which cannot be undone.") var yes = false
     @Flag(help: "Recover despite evidence that the unreachable nodes are still running.")
     var force = false
+    @Flag(help: "Replace the server keys before serving clients. Use this if a node was stolen.")
+    var compromised = false
     @OptionGroup var node: NodeOptions
 
     func validate() throws {
-        try require(region == nil || !force, "--force cannot be used with --region.")
+        try require(
+            region == nil || !force && !compromised,
+            "--force and --compromised cannot be used with --region."
+        )
     }
 
     func run() throws {
@@ -372,7 +377,8 @@ struct ClusterRecover: ParsableCommand {
             let request = RegionRecoverRequest(region: region, confirm: yes)
             return node.show(try node.call(\.clusterRecoverRegion, request))
         }
-        let response = try node.call(\.clusterRecover, .init(confirm: yes, force: force))
+        let request = RecoverRequest(confirm: yes, force: force, compromised: compromised)
+        let response = try node.call(\.clusterRecover, request)
         guard yes else { return node.show(response) }
         try node.awaitStart()
         node.show(response)

@@ -359,7 +359,9 @@ package struct RecoverRequest: Codable, Sendable {
     package let confirm: Bool
     /// Whether to ignore evidence that the unreachable nodes are still running.
     package let force: Bool
-    package init(confirm: Bool = false, force: Bool = false) {
-        (self.confirm, self.force) = (confirm, force)
+    /// Whether to replace the server keys before the recovered node serves clients.
+    package let compromised: Bool
+    package init(confirm: Bool = false, force: Bool = false, compromised: Bool = false) {
+        (self.confirm, self.force, self.compromised) = (confirm, force, compromised)
     }
 }
