@@ -52,6 +52,21 @@ ssize_t pwrite(int file, const void *data, size_t size, off_t offset) {
 """
 
 
+def slow_disk_library(context):
+    """Returns a library for LD_PRELOAD that delays syncs. DISK_DELAY_FILE must name a file of four zero bytes."""
+    return compile_c(context, "slow-disk.so", _SOURCE, "-shared", "-fPIC")
+
+
+@contextmanager
+def delayed_syncs(delay_file, seconds):
+    """Delays each `fsync` and `fdatasync` of the processes whose DISK_DELAY_FILE is `delay_file`."""
+    with open(delay_file, "r+b", buffering=0) as file:
+        file.write(struct.pack("i", int(seconds * 1e6)))
+        yield
+        file.seek(0)
+        file.write(bytes(4))
+
+
 @contextmanager
 def _repeating(step, pause_seconds):
     """Calls `step` repeatedly in a thread. `step` receives the event that ends the repetition."""
@@ -94,7 +109,7 @@ class BalancedCluster(Cluster):
 
     def make(self, name):
         node = super().make(name)
-        library = compile_c(self.context, "slow-disk.so", _SOURCE, "-shared", "-fPIC")
+        library = slow_disk_library(self.context)
         (node.root / "disk-delay").write_bytes(bytes(4))
         node.wrapper = [*node.wrapper, "env", f"LD_PRELOAD={library}", f"DISK_DELAY_FILE={node.root}/disk-delay"]
         return node
@@ -111,14 +126,9 @@ class BalancedCluster(Cluster):
         node.cli("cluster", "transfer-leadership", name)
         eventually(lambda: all(one["leader"] for one in node.status()["partitions"]), f"node {name} leads everything")
 
-    @contextmanager
     def slow_disk(self, node, seconds):
         """Delays each `fsync` and `fdatasync`."""
-        with open(node.root / "disk-delay", "r+b", buffering=0) as file:
-            file.write(struct.pack("i", int(seconds * 1e6)))
-            yield
-            file.seek(0)
-            file.write(bytes(4))
+        return delayed_syncs(node.root / "disk-delay", seconds)
 
     def hanging_disk(self, node):
         """Blocks all writes and syncs, also after a restart."""

@@ -81,16 +81,16 @@ class IRCUser:
 
 
 class Heisenbridge:
-    """The bridge, and the registration file that it generates."""
+    """The bridge, and the registration file that it generates. The bridge listens on `address`."""
 
-    def __init__(self, context):
+    def __init__(self, context, address="127.0.0.1"):
         folder = Path(sys.prefix) / "heisenbridge"
         if not folder.exists():
             raise not_installed("heisenbridge")
         self.context, self.registration, self.process = context, context.scratch / "heisenbridge.yaml", None
         self._environment = {**os.environ, "PYTHONPATH": str(folder)}
         self._command = [sys.executable, "-m", "heisenbridge", "-v", "--config", self.registration]
-        generate = [*self._command, "--generate", "--listen-port", str(free_port())]
+        generate = [*self._command, "--generate", "--listen-address", address, "--listen-port", str(free_port())]
         subprocess.run(generate, env=self._environment, check=True, capture_output=True)
 
     def start(self, homeserver, owner):
