@@ -142,8 +142,9 @@ def test_member_who_forks_a_room_again_and_again_does_not_stop_the_import(contex
     for number in range(200):
         room.add(0, "anna", f"state/m.room.member/{user_id(number)}", {"membership": "invite"})
     for number in range(55):
-        room.add(1, "anna", "state/org.example.stale/" + str(number), {"number": number})
-        room.say(0)
+        for branch in (1, 0):
+            room.add(branch, "anna", f"state/org.example.branch{branch}/{number}", {"number": number})
+    room.say(0)
     synapse.stop()
     _, records = archives.read(convert(synapse, context.scratch / "archive.tar"))
     events = {record["event_id"] for record in records if record["record"] == "event"}
