@@ -213,10 +213,14 @@ final class DemoCluster {
 
     /// Starts the backup, or resumes it after a restore, and waits until it is up to date.
     func startBackup() throws {
+        let start = Int64(WallTime.now.milliseconds)
         let action = exists(recoveryFile) ? ["resume"] : ["start", directory + "/backup"]
         let options = ["--recovery-file", recoveryFile, "--socket", nodes[0].socket]
         _ = try run([parent(of: OfflineNode.daemonPath) + "/warbler", "backup"] + action + options)
-        try wait(for: "the backup") { (try? call(\.backupStatus, NoArguments()))?.healthy == true }
+        try wait(for: "the backup") {
+            guard let status = try? call(\.backupStatus, NoArguments()) else { return false }
+            return status.healthy && status.targets.first?.restorableUntil ?? 0 >= start
+        }
     }
 
     /// Kills all nodes, deletes their data and root keys, and restores the first node.
