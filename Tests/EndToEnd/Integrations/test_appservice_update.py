@@ -106,7 +106,7 @@ def test_mistake_can_be_undone_but_names_of_others_cannot_be_taken(context):
     _update(context, node, irc | {"namespaces": {}, "sender_localpart": "Typo"})
     assert as_user(node, irc).get(f"{V3}/account/whoami")["user_id"] == f"@Typo:{SERVER_NAME}"
     assert refusal(ghost.send, room, "1", "outside").status == 403
-    assert "takes over" in _update(context, node, irc).stdout
+    assert "Takes over" in _update(context, node, irc).stdout
     ghost.send(room, "2", "inside")
 
 
