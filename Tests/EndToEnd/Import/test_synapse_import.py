@@ -80,6 +80,12 @@ def test_synapse_on_sqlite_and_its_import_give_the_same_responses(migration):
     migration.verify()
 
 
+def test_synapse_hides_the_start_of_the_long_room_from_the_banned_user(migration):
+    """Otherwise, the comparison would accept a server that shows it."""
+    responses = [response for key, response in migration.oracle.expected.items() if key[1] == "banned"]
+    assert responses and migration.world.landmarks["before the banned user"] not in repr(responses)
+
+
 def test_synapse_on_postgresql_and_its_import_give_the_same_responses(context):
     Migration(context, "postgres").verify()
 

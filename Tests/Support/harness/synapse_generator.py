@@ -33,6 +33,7 @@ def populate(synapse, small=False):
         for version in ("1", "2", "3", "11"):
             rooms.add_conversation(version)
         rooms.add_visibilities()
+        rooms.add_long_history()
         rooms.add_forks()
         rooms.add_deletions()
         rooms.add_special_rooms()

@@ -110,6 +110,14 @@ class Rooms:
             self.anna.set_state(room, "m.room.topic", {"topic": "after the departures"})
             self.chat(room, 2)
 
+    def add_long_history(self):
+        """Adds a room whose shared history is longer than what a sync of Synapse shows to a banned user."""
+        room = self.create("long")
+        self.world.landmarks["before the banned user"] = self.chat(room, 105)[0]
+        self.accounts["banned"].join(room)
+        self.chat(room, 2)
+        self.act("anna", room, "ban", "banned")
+
     def add_forks(self):
         """Adds both orders of two races in which state resolution discards an event, and a fork without a conflict."""
         anna, stranger, banned = (self.accounts[name] for name in ("anna", "stranger", "banned"))

@@ -9,6 +9,9 @@
 /// of a change *is* the visibility event or the user's own member event, and it is readable if the
 /// state before or after it allows that.
 ///
+/// Unlike in the specification, a banned user loses the shared history that a later join had opened.
+/// Synapse does the same, so an import shows a banned user nothing new.
+///
 /// The ranges determine only which events are readable. Use `mayEnter` to check whether the user
 /// may access the room at all.
 package struct VisibilityTimeline: Equatable, Sendable {
@@ -49,6 +52,7 @@ package struct VisibilityTimeline: Equatable, Sendable {
         // The last join decides rule 3, because the user "joined later" for every event before it.
         let lastJoin = membership.last { $0.value == .join }?.position
         hasEverJoined = lastJoin != nil
+        let sharedUntil = self.membership == .ban ? 0 : lastJoin ?? 0
 
         var ranges = RangeCollector()
         var setting = HistoryVisibility.shared
@@ -61,10 +65,7 @@ package struct VisibilityTimeline: Equatable, Sendable {
             _ currentMembership: Membership,
             _ at: UInt64
         ) -> Bool {
-            setting.permits(
-                membership: currentMembership,
-                joinsLater: lastJoin.map { $0 > at } ?? false
-            )
+            setting.permits(membership: currentMembership, joinsLater: at < sharedUntil)
         }
         // The result is constant between two changes, because `joinsLater` also changes only at one
         // of them.

@@ -111,12 +111,13 @@ extension VisibilityTable.Row {
         steps.contains { $0.then == .joined }
     }
 
-    /// Whether the reader may see the event that was sent between `before` and `after`.
+    /// Whether the reader may see the event that was sent between `before` and `after`. As in
+    /// Synapse, a later join does not count for a banned reader.
     var showsEvent: Bool {
         VisibilityTable.shows(
             setting,
             then,
-            joinsLater: after.contains { $0.then == .joined }
+            joinsLater: membership != .banned && after.contains { $0.then == .joined }
         )
     }
 

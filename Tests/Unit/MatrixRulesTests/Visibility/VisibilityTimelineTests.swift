@@ -52,7 +52,10 @@ struct VisibilityTimelineTests {
 
     @Test("Joined history includes the user's own join and leave and the events between them")
     func joinedOnly() {
-        let timeline = timeline([(1, .joined)], [(5, .join), (8, .leave), (11, .join), (13, .ban)])
+        let timeline = timeline(
+            [(1, .joined)],
+            [(5, .join), (8, .leave), (11, .join), (13, .leave)]
+        )
         // Position 0 precedes the setting, so it is shared by default, and the user joined later.
         #expect(timeline.readable == [0...1, 5...8, 11...13])
     }
@@ -106,11 +109,13 @@ struct VisibilityTimelineTests {
         #expect(readable(looser, upTo: 10) == [1, 5, 6, 7, 8, 9, 10])
     }
 
-    @Test("A ban ends the readable history in the same way as a leave")
+    @Test("A ban ends the readable history, and hides the shared history until it is lifted")
     func banned() {
-        let timeline = timeline([(1, .shared)], [(2, .join), (6, .ban)])
-        #expect(readable(timeline, upTo: 9) == Array(1...6))
-        #expect(timeline.mayEnter)
+        let banned = timeline([(1, .shared)], [(4, .join), (6, .ban)])
+        #expect(readable(banned, upTo: 9) == [4, 5, 6])
+        #expect(banned.mayEnter)
+        let unbanned = timeline([(1, .shared)], [(4, .join), (6, .ban), (8, .leave)])
+        #expect(readable(unbanned, upTo: 9) == Array(1...6))
     }
 
     @Test("The nearest readable position is found in both directions")
@@ -165,7 +170,7 @@ struct VisibilityTimelineTests {
         }
     }
 
-    /// A literal implementation of the specification's rules for one event.
+    /// A literal implementation of the specification's rules for one event, and of the rule for bans.
     private func oracle(
         _ settings: [(UInt64, HistoryVisibility)],
         _ memberships: [(UInt64, Membership)],
@@ -180,7 +185,7 @@ struct VisibilityTimelineTests {
             let membership = at.last?.1 ?? .leave
             if setting == .worldReadable { return true }
             if membership == .join { return true }
-            if setting == .shared, joinsLater { return true }
+            if setting == .shared, joinsLater, memberships.last?.1 != .ban { return true }
             return membership == .invite && setting == .invited
         }
         let (settingsBefore, settingsAfter) = (
