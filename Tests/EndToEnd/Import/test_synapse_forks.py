@@ -2,11 +2,11 @@
 
 import os
 import random
-from urllib.parse import quote
 
 import pytest
 
 from harness import archives
+from harness.history import page_to_start
 from harness.matrix import Client, Refused
 from harness.synapse import Synapse
 from harness.synapse_gate import branching
@@ -90,11 +90,7 @@ def _populate(synapse, clients):
 
 
 def _timeline(client, room):
-    path, events, page = client.room_path(room, "messages?dir=b&limit=100"), [], {"end": ""}
-    while (token := page.get("end")) is not None:
-        page = client.get(path + (f"&from={quote(token)}" if token else ""))
-        events += page["chunk"]
-    return {event["event_id"]: event for event in events}
+    return {event["event_id"]: event for event in page_to_start(client, room, limit=100)}
 
 
 def _state(client, room):
@@ -136,16 +132,27 @@ def test_no_event_of_a_fork_gains_a_reader(context, database):
     assert disclosed == []
 
 
-def test_member_who_forks_a_room_again_and_again_does_not_stop_the_import(context):
+def test_member_who_forks_a_room_again_and_again_neither_stops_the_import_nor_gains_readers(context):
     synapse = Synapse(context).start()
     room = ForkedRoom(synapse, {"anna": Client.register(synapse.port, "anna")}, "invited")
     for number in range(200):
         room.add(0, "anna", f"state/m.room.member/{user_id(number)}", {"membership": "invite"})
+    hidden = set()
     for number in range(55):
-        for branch in (1, 0):
-            room.add(branch, "anna", f"state/org.example.branch{branch}/{number}", {"number": number})
+        hidden.add(room.add(1, "anna", f"state/org.example.hidden/{number}", {"number": number}))
+        room.add(0, "anna", f"state/org.example.shown/{number}", {"number": number})
+    hidden.add(room.add(1, "anna", f"state/m.room.member/{user_id('eve')}", {"membership": "ban", "reason": "spam"}))
     room.say(0)
     synapse.stop()
     _, records = archives.read(convert(synapse, context.scratch / "archive.tar"))
-    events = {record["event_id"] for record in records if record["record"] == "event"}
-    assert room.messages <= events and 20_000 < len(events) < 21_500
+    events, state = {record["event_id"]: record for record in records if record["record"] == "event"}, {}
+    assert room.messages <= events.keys() and 20_000 < len(events) < 21_500
+    assert 0 < len(hidden - events.keys()) < 10
+    for event_id, event in events.items():
+        if event_id in hidden:
+            assert "invite" not in {content.get("membership") for content in state.values()}
+        if event_id in room.messages:
+            assert state["m.room.member", user_id("eve")] == {"membership": "ban"}
+        state[event["type"], event.get("state_key")] = event["content"]
+    assert [state["org.example.hidden", str(number)]["number"] for number in range(55)] == list(range(55))
+    assert state["m.room.member", user_id("eve")]["reason"] == "spam"

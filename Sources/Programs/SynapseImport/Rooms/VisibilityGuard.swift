@@ -15,6 +15,11 @@ struct VisibilityGuard {
     private static let visibilitySlot = StateSlot("m.room.history_visibility")
     private static let reason =
         "The event was added to hide a concurrent event from the users who cannot read it in Synapse."
+    /// The state that determines what users may read, and the content key that does so.
+    private static let accessKeys = [
+        "m.room.member": "membership", visibilitySlot.type: "history_visibility",
+        "m.room.join_rules": "join_rule",
+    ]
 
     /// Synapse's state after an event.
     private struct Branch {
@@ -36,6 +41,8 @@ struct VisibilityGuard {
     private var candidates: Set<StateSlot> = []
     /// The content that currently replaces a value of `state`.
     private var masks: [StateSlot: JSONValue] = [:]
+    /// The omitted state events that are still current.
+    private var postponed: [StateSlot: Event] = [:]
     private var insertedCount = 0
     /// Each switch between two branches repeats their masks, so the output needs a linear bound.
     private var masksLeft = 10_000
@@ -47,21 +54,15 @@ struct VisibilityGuard {
     /// Returns `event`, preceded by the masks that it needs. Call it for each event in timeline
     /// order, including the omitted ones.
     mutating func protect(_ event: Event) throws -> [Event] {
-        var event = event
         masksLeft += 1
         try follow(event)
         guard event.omission == nil else { return [event] }
         var required = try event.stateGroup.map { try requiredMasks(in: $0) } ?? masks
-        if let slot = event.slot { (required[slot], masks[slot]) = (nil, nil) }
-        if required.count(where: { masks[$0] != $1 }) > masksLeft {
-            guard event.slot != nil else {
-                event.omission = "The room has too many forks to hide the message as Synapse does."
-                return [event]
-            }
-            // The event became the current state, which Synapse showed to all members.
-            required = required.filter { masks[$0] == $1 || $0 == Self.visibilitySlot }
-        }
-        masksLeft = max(0, masksLeft - required.count { masks[$0] != $1 })
+        if let slot = event.slot { required[slot] = nil }
+        let cost = required.count { masks[$0] != $1 }
+        guard cost <= masksLeft else { return try omit(event) }
+        masksLeft -= cost
+        if let slot = event.slot { (masks[slot], postponed[slot]) = (nil, nil) }
         let inserted = apply(required)
         if let slot = event.slot, slot == Self.visibilitySlot {
             (state[slot], visibility) = (event, event.historyVisibility)
@@ -74,8 +75,42 @@ struct VisibilityGuard {
         return inserted + [event]
     }
 
-    /// Returns the events that remove the remaining masks.
-    mutating func finish() -> [Event] { apply([:]) }
+    /// Returns the events that remove the remaining masks and complete the room's state.
+    mutating func finish() -> [Event] {
+        var inserted = apply([:])
+        for (slot, event) in postponed.sorted(by: { $0.key < $1.key }) {
+            inserted.append(replace(event, in: slot, with: event.content))
+        }
+        return inserted
+    }
+
+    /// Omits an event that needs too many masks. A state event still removes the earlier value and
+    /// changes the access at once, so that later members gain nothing.
+    private mutating func omit(_ event: Event) throws -> [Event] {
+        var omitted = event
+        omitted.omission = "The room has too many forks to hide the event as Synapse does."
+        guard let slot = event.slot else { return [omitted] }
+        defer { postponed[slot] = event }
+        var content: JSONValue = [:]
+        if let key = Self.accessKeys[slot.type] { content[key] = .string(event.text(key) ?? "") }
+        let replacement = replace(event, in: slot, with: content.serialized())
+        return try [omitted] + protect(replacement)
+    }
+
+    private mutating func replace(
+        _ event: Event,
+        in slot: StateSlot,
+        with content: [UInt8]
+    ) -> Event {
+        insertedCount += 1
+        return Event(
+            insertedAs: "\(events.room) replacement \(insertedCount)",
+            in: slot,
+            sender: event.sender,
+            content: content,
+            reason: "The event was added to replace an omitted state event of a fork."
+        )
+    }
 
     /// Sets `branch` to Synapse's state after `event`.
     private mutating func follow(_ event: Event) throws {
