@@ -175,6 +175,33 @@ def test_moderation_and_revocations_outlast_a_restore(context, shape):
     assert room in Client.login(site.node.port, "bob").get(f"{V3}/joined_rooms")["joined_rooms"]
 
 
+def test_exclusions_from_a_replacement_room_outlast_a_restore_that_undoes_the_upgrade(context):
+    context.transport = Transport.TLS
+    site = Site(context, 3, rate_limits=None)
+    anna, old = site.anna, site.room
+    eve, kim, bob = (site.member(name) for name in ("eve", "kim", "bob"))
+    site.start_backup()
+    moment = restore_point()
+    site.room = anna.post(anna.room_path(old, "upgrade"), {"new_version": "11"})["replacement_room"]
+    for client in (eve, kim, bob):
+        client.join(site.room)
+    site.moderate(anna, "ban", eve)
+    site.moderate(anna, "kick", kim)
+    # The new name is a later join in the old room.
+    kim.put(f"{V3}/profile/{kim.user}/displayname", {"displayname": "Kim"})
+    eventually(lambda: anna.state(old, "m.room.member", kim.user).get("displayname") == "Kim", "the name changes")
+
+    site.room = old
+    assert site.restore(moment).items() >= {("ban", "@anna", "kept"): 1, ("removal", "@anna", "kept"): 1}.items()
+    assert [site.membership(client)["membership"] for client in (eve, kim, bob)] == ["ban", "leave", "join"]
+    site.client(anna).send(old, "1", "afterwards")
+    assert ["afterwards" in json.dumps(site.client(client).sync()) for client in (eve, kim, bob)] == [False, False, True]
+    assert refusal(site.client(eve).join, old).status == 403
+    site.moderate(site.client(anna), "unban", eve)
+    site.client(eve).join(old)
+    site.node.cli("rebuild")
+
+
 def test_one_restore_undoes_the_vandalism_of_an_administrator_and_a_moderator(context):
     site = Site(context)
     adam, mona, leaver, erased = (site.member(name) for name in ("adam", "mona", "leaver", "erased"))

@@ -261,6 +261,45 @@ struct LaterChangeTests {
         #expect(try kept([member("$own", "leave", by: "@a:t")]).isEmpty)
     }
 
+    @Test("Bans and removals in the replacements of an upgraded room apply to the restored room")
+    func upgrades() throws {
+        func kept(_ events: Fact..., isUpgrade: Bool = true, before: [Fact] = []) throws -> [String]
+        {
+            var history = History(before: before)
+            for (old, new) in [("!r:t", "!s:t"), ("!s:t", "!t:t")] as [(RoomID, RoomID)] {
+                let room = RoomCreated(roomID: new, version: "11", keyID: 7, creator: "@m:t")
+                let tombstone = roomEvent("$t", "m.room.tombstone", key: "").moved(to: old)
+                if isUpgrade {
+                    history.add(.roomCreated(room), tombstone)
+                } else {
+                    history.add(.roomCreated(room))
+                    history.add(tombstone)
+                }
+            }
+            for event in events { history.add(event) }
+            return try history.roomEntries().filter { $0.hasPrefix("$") }
+        }
+        func copyID(_ id: String) -> String {
+            EventID(referenceHash: Digest(of: Array(("!r:t" + id).utf8)).bytes).raw
+        }
+        let (ban, kick) = (member("$ban", "ban"), member("$kick", "leave"))
+        let join = member("$j2", "join")
+        #expect(try kept(ban.moved(to: "!t:t")) == [copyID("$ban")])
+        #expect(try kept(ban.moved(to: "!t:t"), isUpgrade: false).isEmpty)
+        #expect(try kept(kick, ban.moved(to: "!s:t")) == [copyID("$ban")])
+        #expect(try kept(kick.moved(to: "!s:t"), join.moved(to: "!s:t")).isEmpty)
+        // A new display name is a join in the old room.
+        #expect(try kept(kick.moved(to: "!s:t"), join) == [copyID("$kick")])
+
+        let create = roomEvent("$c", "m.room.create", key: "", content: #"{"room_version":"11"}"#)
+        for level in [50, 100] {
+            let users = #"{"users":{"@m:t":100,"@a:t":\#(level)}}"#
+            let levels = roomEvent("$p", "m.room.power_levels", key: "", content: users)
+            let found = try kept(ban.moved(to: "!s:t"), before: [create, levels])
+            #expect(found.isEmpty == (level == 100))
+        }
+    }
+
     @Test(
         "A kept ban reaches the account at once, and again after a join that is still in the outbox"
     )
@@ -299,6 +338,13 @@ struct LaterChangeTests {
         history.add(redaction)
         #expect(try history.roomEntries().contains("StrippedStateRedacted"))
         #expect(history.report == ["redaction @m:t 1 kept"])
+    }
+}
+
+extension Fact {
+    fileprivate func moved(to room: RoomID) -> Fact {
+        guard case .eventAppended(let fact) = self else { return self }
+        return .eventAppended(EventAppended(roomID: room, event: fact.event))
     }
 }
 

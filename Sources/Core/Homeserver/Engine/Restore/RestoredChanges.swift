@@ -206,6 +206,7 @@ package struct RestoredChanges {
         sessions[partition, default: .init()].auditedAccount = audit.account
         var effects: [(fact: Fact, change: LaterChange)] = []
         var isCommand = false
+        rooms.recordUpgrade(in: facts)
         for fact in facts {
             if case .commandCompleted = fact {
                 isCommand = true

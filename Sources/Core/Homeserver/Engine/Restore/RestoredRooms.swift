@@ -1,3 +1,4 @@
+import Encryption
 import MatrixModel
 import MatrixRules
 import Primitives
@@ -10,18 +11,23 @@ import Projections
 struct RestoredRooms {
     /// A later ban, unban or removal.
     private struct Exclusion {
+        /// The event for the restored room.
         var event: StoredEvent
+        var originalID: EventID
         var isBan: Bool
     }
 
     private struct Room {
         var version: RoomVersion?
         var clock = TimelineClock()
+        var depth: UInt64 = 0
+        var power: RoomPower?
         /// The memberships at the restore point.
         var members: [UserID: (membership: String, eventID: EventID)] = [:]
         /// The events that define the room's rules at the restore point, by type.
         var policies: [ByteString: EventID] = [:]
-        var exclusions: [UserID: Exclusion] = [:]
+        /// The exclusions of each user from this room and from its later replacements.
+        var exclusions: [UserID: [RoomID: Exclusion]] = [:]
         /// The sender's key of each shared state event at the restore point.
         var sharedKeys: [StateSlot: UInt64] = [:]
         /// The first later event in each of those slots whose sender is not erased.
@@ -31,6 +37,8 @@ struct RestoredRooms {
     }
 
     private var rooms: [RoomID: Room] = [:]
+    /// The restored room from which each later replacement descends.
+    private var origins: [RoomID: RoomID] = [:]
     private var roomsByNumber: [PartitionID: [UInt64: RoomID]] = [:]
     /// The events that must not be appended, because the log has them. An earlier restore may have
     /// copied them into a later timeline.
@@ -60,6 +68,7 @@ struct RestoredRooms {
 
     mutating func recordRestored(_ event: StoredEvent, in room: RoomID) {
         rooms[room]?.clock.observe(event)
+        rooms[room]?.depth = event.depth
         if event.redacts != nil { restoredEvents.insert(event.eventID) }
         if let slot = event.slot {
             rooms[room]?.sharedKeys[slot] = event.isSharedState ? event.senderKeyID : nil
@@ -73,9 +82,23 @@ struct RestoredRooms {
             if SendEvent.policySlots.contains(StateSlot(event.type.raw)) {
                 rooms[room]?.policies[event.type] = event.eventID
             }
+            recordPower(event, in: room)
             if RoomHead.strippedTypes.contains(event.type.raw) {
                 strippedEvents.insert(event.eventID)
             }
+        }
+    }
+
+    private mutating func recordPower(_ event: StoredEvent, in room: RoomID) {
+        guard event.type == "m.room.create" || event.type == "m.room.power_levels",
+            let content = try? JSONDocument(parsing: event.clear)
+        else { return }
+        if event.type == "m.room.create" {
+            rooms[room]?.power = RoomPower(create: content.root, by: event.sender, levels: nil)
+        } else if let create = rooms[room]?.power?.create,
+            let levels = try? PowerLevels(content.root, in: create.version)
+        {
+            rooms[room]?.power = RoomPower(create: create, levels: levels)
         }
     }
 
@@ -92,6 +115,22 @@ struct RestoredRooms {
         let isUnban = kind == .removal && !bans.isDisjoint(with: event.authEvents)
         let sender = ByteString(event.sender)
         return LaterChange(isUnban ? .unban : kind, by: sender, of: subject, at: time)
+    }
+
+    /// Processes a later entry before its events. A restore undoes an upgrade, so the exclusions
+    /// from the replacement must apply to the old room.
+    mutating func recordUpgrade(in facts: [Fact]) {
+        var replacement: RoomID?
+        // Any room can claim a predecessor, but only an upgrade has both facts in one entry.
+        for fact in facts {
+            if case .roomCreated(let created) = fact, rooms[created.roomID] == nil {
+                replacement = created.roomID
+            } else if case .eventAppended(let old) = fact, old.event.type == "m.room.tombstone",
+                let replacement, replacement != old.roomID
+            {
+                origins[replacement] = origins[old.roomID] ?? old.roomID
+            }
+        }
     }
 
     /// Processes a later event. The same events may be passed again in the same order.
@@ -111,29 +150,65 @@ struct RestoredRooms {
             if !destroyedKeys.contains(event.senderKeyID), rooms[id]?.successors[slot] == nil {
                 rooms[id]?.successors[slot] = event
             }
-        } else if let member = event.member, rooms[id]?.members[member]?.membership != "ban" {
-            let isBanned = rooms[id]?.exclusions[member]?.isBan == true
+        } else if let member = event.member {
+            let origin = origins[id] ?? id
+            guard rooms[origin]?.members[member]?.membership != "ban" else { return }
+            let isBanned = rooms[origin]?.exclusions[member]?[id]?.isBan == true
             // An unban does not make the user a member again, so it replaces the ban.
             if kind == .ban || kind == (isBanned ? .unban : .removal) {
-                rooms[id]?.exclusions[member] = Exclusion(event: event, isBan: kind == .ban)
+                guard let kept = origin == id ? event : copy(event, excluding: member, from: origin)
+                else { return }
+                rooms[origin]?.exclusions[member, default: [:]][id] = Exclusion(
+                    event: kept,
+                    originalID: event.eventID,
+                    isBan: kind == .ban
+                )
             } else if !isBanned, membershipValue(event) == "join" {
-                rooms[id]?.exclusions[member] = nil
+                rooms[origin]?.exclusions[member]?[id] = nil
             }
         }
     }
 
+    /// Returns a replacement's event for the restored room, or nil if it must not be appended.
+    private func copy(
+        _ event: StoredEvent,
+        excluding member: UserID,
+        from id: RoomID
+    ) -> StoredEvent? {
+        guard let room = rooms[id] else { return nil }
+        // The creator of a replacement can outrank users whom nobody could unban in the old room.
+        if let power = room.power, power.permits(member, .ban),
+            power.level(of: event.sender) <= power.level(of: member)
+        {
+            return nil
+        }
+        var kept = event
+        // A further restore can keep both the original and the copy, so their IDs must differ.
+        let name = Array((id.raw + event.eventID.raw).utf8)
+        kept.eventID = EventID(referenceHash: Digest(of: name).bytes)
+        // The old room's key cannot decrypt the reason or the profile.
+        (kept.senderSealed, kept.subjectSealed, kept.subjectKeyID) = ([], [], 0)
+        (kept.contentSize, kept.depth) = (UInt32(event.clear.count), room.depth + 1)
+        return restoredEvents.contains(kept.eventID) ? nil : kept
+    }
+
     // MARK: Results
 
+    /// Returns the earliest ban of each user, or else the earliest removal that has an effect.
     private func exclusions(in room: Room) -> [StoredEvent] {
-        let needed = room.exclusions.filter {
-            $0.value.isBan || (room.members[$0.key]?.membership ?? "leave") != "leave"
+        room.exclusions.sorted { $0.key < $1.key }.compactMap { user, byRoom in
+            let all = byRoom.values.sorted {
+                ($0.event.receivedAt, $0.event.eventID) < ($1.event.receivedAt, $1.event.eventID)
+            }
+            let hasLeft = (room.members[user]?.membership ?? "leave") == "leave"
+            return (all.first(where: \.isBan) ?? (hasLeft ? nil : all.first))?.event
         }
-        return needed.sorted { $0.key < $1.key }.map(\.value.event)
     }
 
     /// The later events whose effect remains.
     var keptEventIDs: Set<EventID> {
-        keptRedactions.union(rooms.values.flatMap { $0.exclusions.values.map(\.event.eventID) })
+        let kept = rooms.values.flatMap(\.exclusions.values).flatMap(\.values)
+        return keptRedactions.union(kept.map(\.originalID))
     }
 
     /// Returns the messages that remove the given users, by user key ID, from their restored rooms.
