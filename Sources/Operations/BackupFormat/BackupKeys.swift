@@ -5,7 +5,7 @@ import KeyFiles
 package struct BackupKeys: Sendable {
     /// The number of the newest generation, which signs and encrypts.
     package let generation: UInt32
-    package let signer: BackupSigner
+    package private(set) var signer: BackupSigner
     /// The key that recovery files contain. It belongs to the oldest generation that is not
     /// compromised, and endorses `signer`.
     package let anchor: BackupSigner.PublicKey
@@ -71,6 +71,36 @@ package struct BackupKeys: Sendable {
                 ($0, false)
             }
         }
+    }
+
+    /// The signers of a backup that still needs a base backup with a stolen signature. Only the
+    /// recovery file from before the theft accepts that base backup, so it must accept the rest too.
+    package struct Interim: Sendable {
+        /// The keys for objects, which are valid for both the earlier and a reissued recovery file.
+        package let keys: BackupKeys
+        /// The stolen signer, so that a reissued recovery file does not trust the manifest.
+        package let manifestSigner: BackupSigner
+        /// The name of the manifest from which the writer continues.
+        package let predecessor: String
+    }
+
+    /// Returns the signers that continue a stolen signer's manifest in a target.
+    ///
+    /// - Throws: `ArchiveError.corrupt` if the manifest has changed since it was read.
+    package func interim(after manifest: BackupManifest, in target: BackupTarget) throws -> Interim
+    {
+        let name = BackupTarget.name(of: manifest)
+        let files = try [name, BackupTarget.manifestCopy].compactMap { try target.storage.read($0) }
+        // A recovery file names the endorsing key, which is the oldest one that fits.
+        let index = stolen.firstIndex { key in
+            files.contains { (try? BackupManifest($0, signedBy: BackupTrust([key]))) == manifest }
+        }
+        guard let index else { throw ArchiveError.corrupt("the newest manifest has changed") }
+        let oldestFirst = Array(secrets.reversed())
+        let earlier = BackupSigner(oldestFirst[index])
+        var keys = self
+        keys.signer = try BackupSigner(oldestFirst[stolen.count], endorsedBy: earlier)
+        return Interim(keys: keys, manifestSigner: earlier, predecessor: name)
     }
 
     /// Encrypts a target's credentials for storage in the log.

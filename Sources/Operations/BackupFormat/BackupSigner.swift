@@ -31,10 +31,8 @@ package struct BackupSigner: Sendable {
             guard signature.count == endorsedCount,
                 let key = PublicKey(Array(rest.prefix(Self.count)))
             else { return verifies(signature[...], message) }
-            return verifies(
-                rest.dropFirst(Self.count).prefix(signatureCount),
-                endorsementMagic + key.bytes
-            )
+            let endorsement = rest.dropFirst(Self.count).prefix(signatureCount)
+            return (key == self || verifies(endorsement, endorsementMagic + key.bytes))
                 && key.verifies(signature.prefix(signatureCount), message)
         }
 

@@ -81,6 +81,50 @@ def test_timelines_with_different_generations_share_a_target(context):
     assert fresh.read_text().count("\nstolen ") == 3
 
 
+def _block_next_base_backup(target):
+    """Creates a directory where the writer needs a file, and returns it."""
+    (first_base,) = target.glob("base/*")
+    obstacle = first_base.with_name(f"{2:016}{first_base.name[16:]}.part")
+    obstacle.mkdir()
+    return obstacle
+
+
+@pytest.mark.timeout(300)
+def test_backup_advances_while_the_base_backup_after_a_theft_is_incomplete(context):
+    context.transport = Transport.TLS
+    cluster = Cluster(context, 3, {**FAST_RETRY, "limits": None, "rate_limits": None})
+    node, key, target = cluster.nodes["a"], context.scratch / "recovery", context.scratch / "target"
+    anna = Client.register(node.port, "anna")
+    room = anna.create_room()
+    node.cli("backup", "start", str(target), "--recovery-file", str(key))
+    wait_for_backup(node)
+    obstacle, old_key = _block_next_base_backup(target), shutil.copy(key, context.scratch / "old-recovery")
+
+    # The second theft happens before the recovery file is reissued.
+    for theft in ("first", "second"):
+        node.cli("keys", "rotate", "--cluster", "--compromised", "--yes", timeout=120)
+        anna = Client.login(node.port, anna.user)
+        anna.send(room, theft, f"after the {theft} theft")
+        sent, messages = time.time() * 1_000, read_messages(anna, room)
+        status = eventually(
+            lambda: backup_status(node)["targets"][0], "the backup advances", 60,
+            until=lambda one: one.get("restorable_until", 0) > sent,
+        )  # fmt: skip
+        assert status["new_base_bytes"] == 0 and not status["healthy"]
+        new = _restored(context, theft, old_key, target)
+        assert read_messages(anna.clone(new.port), room) == messages
+        new.stop()
+
+    obstacle.rmdir()
+    node.cli("backup", "reissue", "--recovery-file", str(key), timeout=120)
+    assert wait_for_backup(node) and backup_status(node)["checks"][0]["damaged_files_found"] == 0
+    moment = time.strftime("%Y-%m-%d %H:%M:%S", time.gmtime(sent / 1_000 + 1))
+    for name, time_option in (("newest", None), ("meanwhile", moment)):
+        new = _restored(context, name, key, target, time_option)
+        assert read_messages(Client.login(new.port, anna.user), room) == messages
+        new.stop()
+
+
 @pytest.mark.timeout(240)
 def test_target_that_a_thief_stalls_is_reported_and_not_pinned(context):
     node = context.node(settings=FAST_RETRY).start()
@@ -88,9 +132,7 @@ def test_target_that_a_thief_stalls_is_reported_and_not_pinned(context):
     option = ["--recovery-file", str(key)]
     node.cli("backup", "start", str(target), *option)
     wait_for_backup(node)
-    (first_base,) = target.glob("base/*")
-    obstacle = first_base.with_name(f"{2:016}{first_base.name[16:]}.part")
-    obstacle.mkdir()
+    obstacle = _block_next_base_backup(target)
     result = node.cli("keys", "rotate", "--cluster", "--compromised", "--yes", *option, check=False, timeout=120)
     assert result.returncode == 2 and "waiting for base backup" in result.stderr, result.stderr
     assert "\npin " not in key.read_text() and _verify(key, target).returncode == 2

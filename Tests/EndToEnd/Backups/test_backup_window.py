@@ -161,6 +161,35 @@ def test_target_that_fell_behind_truncation_continues_with_a_new_base_backup(con
         thief.clone(old.port).sync()
 
 
+@pytest.mark.timeout(180)
+def test_status_names_a_small_object_that_is_lost_after_the_node_has_truncated_its_entries(context):
+    node = context.node("one", settings=_settings(truncation_wait_seconds=1, snapshot_log_bytes=16_384)).start()
+    anna = Client.register(node.port, "anna")
+    room = anna.create_room()
+    key, target = _start(context, node)
+    _send(anna, room, "lost", 1)
+    wait_for_backup(node)
+    shipped, _ = _send(anna, room, "shipped", 1)
+    wait_for_backup(node)
+    away = target.rename(context.scratch / "away")
+    assert not list(away.glob("merged/*"))
+    min(away.glob("log/*[0-9]")).unlink()
+    _send(anna, room, "during")
+    end, partition = max((one["last_index"], number) for number, one in data_partitions(node).items())
+    _, messages = _send(anna, room, "away", 300)
+    eventually(
+        lambda: data_partitions(node)[partition], f"truncation passes {end}", 60,
+        until=lambda one: one["compacted_index"] > end,
+    )  # fmt: skip
+    away.rename(target)
+    wait_for_backup(node)
+    gap = backup_status(node)["unrestorable_periods"][0]
+    assert gap["cause"] == "damage" and gap["starts_at"] // 1000 < shipped <= gap["ends_at"] // 1000
+    node.stop()
+    new, _ = _restored(context, "new", key)
+    assert read_messages(anna.clone(new.port), room) == messages
+
+
 @pytest.mark.timeout(120)
 def test_shortening_the_window_shows_what_it_deletes_and_needs_approval(context):
     node = context.node(settings={**REMOTE_ADMIN_SETTINGS, "testing": {"backup_day_seconds": 1}}).start()

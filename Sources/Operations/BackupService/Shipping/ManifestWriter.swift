@@ -23,4 +23,21 @@ struct ManifestWriter {
         isVersioned = target.keepsVersions
         nextCopy = MonotonicTime.now.adding(milliseconds: Self.copyMilliseconds)
     }
+
+    /// Writes a manifest that continues the backup of a stolen signer. A thief may have forged its
+    /// predecessor, so only the writer's own manifests are deleted.
+    mutating func write(
+        _ manifest: BackupManifest,
+        to target: BackupTarget,
+        as interim: BackupKeys.Interim
+    ) throws {
+        // A merge drops the small objects of the stolen signer if this node lacks their entries.
+        guard !manifest.needsBase, manifest.damagedObjects.isEmpty else { return }
+        try write(manifest, to: target, signedBy: interim.manifestSigner)
+        guard manifest.number.isMultiple(of: UInt64(BackupTarget.retainedManifests)) else { return }
+        for name in try target.oldManifests(before: manifest, onlyOwnEra: true)
+        where name > interim.predecessor {
+            try target.storage.remove(name)
+        }
+    }
 }

@@ -106,8 +106,11 @@ extension TargetShipper {
     /// Rewrites the contents of the small objects as large objects.
     func merge(_ shipment: Shipment, _ next: inout BackupManifest) throws {
         guard next.log.count > 0 else { return }
-        next.merged =
-            try mergeFromLog(shipment, next) ?? mergeFromTarget(shipment.objects, next)
+        if let merged = try mergeFromLog(shipment, next) {
+            next.merged = merged
+        } else {
+            try mergeFromTarget(shipment.objects, &next)
+        }
         next.retireSmallObjects(in: shipment.window, at: shipment.now)
     }
 
@@ -133,10 +136,8 @@ extension TargetShipper {
     }
 
     /// Writes large objects from the small objects in the target, which is slower.
-    private func mergeFromTarget(
-        _ objects: BackupObjectWriter,
-        _ next: BackupManifest
-    ) throws -> BackupChain {
+    private func mergeFromTarget(_ objects: BackupObjectWriter, _ next: inout BackupManifest) throws
+    {
         var (merged, parts, byteCount) = (next.merged, [BackupObjectContents](), 0)
         func flush() throws {
             guard !parts.isEmpty else { return }
@@ -155,13 +156,16 @@ extension TargetShipper {
                 byteCount += contents.byteCount
                 if byteCount >= BackupObjectWriter.objectBytes { try flush() }
             } catch ArchiveError.corrupt {
-                // The positions of the next object show the gap to a reader.
+                // A large object that is never written takes over the loss, so that it is reported.
                 try flush()
+                let lost = merged.next(by: writer)
+                merged.add(lost)
+                next.check.markLost(lost)
                 isBaseRequested = true
             }
         }
         try flush()
-        return merged
+        next.merged = merged
     }
 
     // MARK: Base backups
@@ -185,7 +189,7 @@ extension TargetShipper {
             // Local corruption must not stop the backup of new entries while it is being repaired.
             baseRetryAt = MonotonicTime.now.adding(milliseconds: patienceMilliseconds)
         }
-        let isAwaited = next.needsBase || awaitsTrustedBase
+        let isAwaited = next.needsBase || interim != nil
         if isAwaited { base?.wait(milliseconds: Self.baseWaitMilliseconds) }
         switch base?.result {
         case nil: break
@@ -207,7 +211,7 @@ extension TargetShipper {
             next.add(complete.base)
             // The Raft snapshots that were taken meanwhile have not been measured.
             baseSize.isUndecided = shipment.snapshots != snapshotsAtBase
-            (base, baseFailure, needsListing, awaitsTrustedBase) = (nil, nil, true, false)
+            (base, baseFailure, needsListing, interim) = (nil, nil, true, nil)
         }
     }
 

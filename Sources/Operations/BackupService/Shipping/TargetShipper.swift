@@ -105,9 +105,9 @@ final class TargetShipper: @unchecked Sendable {
     /// Whether a new timeline is being shipped. The previous timeline's backup stays valid until
     /// that is complete.
     private(set) var isBranching = false
-    /// Whether the backup continues from a manifest of a stolen signer. No manifest is written
-    /// until a new base backup is complete, so later restores need nothing that a thief can forge.
-    var awaitsTrustedBase = false
+    /// The signers while the backup continues from a stolen signer's manifest. The first trusted
+    /// manifest waits for a new base backup, so later restores need nothing that a thief can forge.
+    var interim: BackupKeys.Interim?
     private(set) var media: MediaShipper? {
         get { sharedMedia.withLock { $0 } }
         set { sharedMedia.withLock { $0 = newValue } }
@@ -251,7 +251,7 @@ final class TargetShipper: @unchecked Sendable {
         }
         let objects = BackupObjectWriter(
             source: source,
-            keys: keys,
+            keys: interim?.keys ?? keys,
             target: destination,
             recipient: recipient
         ) {
@@ -308,9 +308,9 @@ final class TargetShipper: @unchecked Sendable {
                 if erasuresAtKeySet != nil { erasedAt = MonotonicTime.now }
                 erasuresAtKeySet = erasures
             }
-            let isRestorable = isComplete && !next.needsBase && !awaitsTrustedBase
+            let isRestorable = isComplete && !next.needsBase
             let isOverdue = manifestWrittenAt.adding(milliseconds: Self.manifestPause) < .now
-            if isRestorable || !isBranching && !awaitsTrustedBase && isOverdue {
+            if isRestorable || !isBranching && isOverdue {
                 try store(&next, shipment)
             } else {
                 needsManifest = true
@@ -415,7 +415,7 @@ final class TargetShipper: @unchecked Sendable {
     /// Removes expired objects from a manifest, writes it, and then deletes those objects.
     private func store(_ next: inout BackupManifest, _ shipment: Shipment) throws {
         let (target, before, started) = (shipment.objects.target, next.chains, MonotonicTime.now)
-        expire(&next, outside: shipment.window, at: shipment.now)
+        if interim == nil { expire(&next, outside: shipment.window, at: shipment.now) }
         if let media { next.files = try media.waiting() }
         next.check.forgetObjects(outside: next.chains)
         next.writerSummary.clocks = try source.clocks(
@@ -425,6 +425,10 @@ final class TargetShipper: @unchecked Sendable {
         )
         try checkIdentity(of: target)
         try checkNotStopped()
+        if let interim {
+            (needsManifest, manifestWrittenAt) = (true, MonotonicTime.now)
+            return try manifests.write(next, to: target, as: interim)
+        }
         try manifests.write(next, to: target, signedBy: keys.signer)
         (isBranching, needsManifest, manifestWrittenAt) = (false, false, MonotonicTime.now)
         (expiredAt, snapshotsAtManifest) = (started, shipment.snapshots)
@@ -517,8 +521,10 @@ final class TargetShipper: @unchecked Sendable {
         writer = BackupChain.Writer(term: writer.term)
         let read = try keys.newestManifest(in: destination)
         let found = read?.manifest
-        awaitsTrustedBase = read?.isTrusted == false
-        if awaitsTrustedBase { isBaseRequested = true }
+        interim = nil
+        if let found, read?.isTrusted == false {
+            (interim, isBaseRequested) = (try keys.interim(after: found, in: destination), true)
+        }
         guard var newest = found else { return nil }
         let lineage = try source.lineage()
         guard newest.state.cluster == source.node.timeline.cluster,
@@ -534,7 +540,7 @@ final class TargetShipper: @unchecked Sendable {
         guard newest.recipient == recipient.fingerprint else {
             throw ArchiveError.wrongKey(wanted: newest.recipient.description)
         }
-        if awaitsTrustedBase {
+        if interim != nil {
             guard let now = source.clusterTime else { throw closedTimestampPending() }
             newest.limitTimes(to: now)
             // Alerts must not mistake the wait for a first backup, which may take hours.
