@@ -92,11 +92,11 @@ def _decrypt(key, ciphertext):
     return json.loads(_session(key).decrypt(ciphertext)[0])
 
 
-def _read_key_backup(person):
+def _read_key_backup(employee):
     """Returns session ID → key. The IDs are derived from the keys."""
-    rooms = person.get(f"{API}/room_keys/keys?version={person.backup_version}")["rooms"]
+    rooms = employee.get(f"{API}/room_keys/keys?version={employee.backup_version}")["rooms"]
     entries = [entry for room in rooms.values() for entry in room["sessions"].values()]
-    keys = [_open_room_key(person.recovery_key, **entry["session_data"]) for entry in entries]
+    keys = [_open_room_key(employee.recovery_key, **entry["session_data"]) for entry in entries]
     return {_session(key).id: key for key in keys}
 
 
@@ -105,23 +105,23 @@ def _decrypted(event, keys):
     return event | _decrypt(key, event["content"]["ciphertext"]) if key else event
 
 
-def check(promises, people):
+def check(promises, employees):
     """Returns the broken promises by kind. The load balancer spreads the reads over all nodes."""
     broken, keys, events, sends = defaultdict(list), {}, {}, defaultdict(list)
-    for person in people:
-        backup = _read_key_backup(person) if person.team else {}
+    for employee in employees:
+        backup = _read_key_backup(employee) if employee.team else {}
         keys |= backup
-        broken["room keys"] += [key for key in promises.room_keys if key[0] == person.user and key[1] not in backup]
+        broken["room keys"] += [key for key in promises.room_keys if key[0] == employee.user and key[1] not in backup]
 
     for send in promises.messages.sends:
         sends[send.room].append(send)
     unread = set(sends)
-    for person in people:
-        rooms = person.get(f"{API}/joined_rooms")["joined_rooms"]
-        if person.team and person.team not in rooms:
-            broken["messages"].append(f"{person.user} has lost the team's room")
+    for employee in employees:
+        rooms = employee.get(f"{API}/joined_rooms")["joined_rooms"]
+        if employee.team and employee.team not in rooms:
+            broken["messages"].append(f"{employee.user} has lost the team's room")
         for room in rooms:
-            timeline = [event for event in page_to_start(person, room) if event["content"]]
+            timeline = [event for event in page_to_start(employee, room) if event["content"]]
             events |= {(room, event["event_id"]): (event["sender"], event["content"]) for event in timeline}
             broken["erased"] += [one["event_id"] for one in timeline if one["event_id"] in promises.erased]
             if room in sends:
@@ -129,16 +129,16 @@ def check(promises, people):
                 try:
                     check_room([_decrypted(event, keys) for event in timeline], sends[room])
                 except AssertionError as problem:
-                    broken["messages"].append(f"{person.user}: {problem}")
+                    broken["messages"].append(f"{employee.user}: {problem}")
     broken["messages"] += [f"nobody can read {room}" for room in unread]
     broken["history"] += [key for key, message in promises.history.items() if events.get(key) != message]
 
     for place, file in promises.files.items():
-        response = people[0].request("GET", _DOWNLOAD + place)
+        response = employees[0].request("GET", _DOWNLOAD + place)
         if response.status != 200 or sha256(response.body).digest() != file.digest:
             broken["files"].append((place, response.status))
     for place in promises.erased:
-        if not place.startswith("$") and people[0].request("GET", _DOWNLOAD + place).status != 404:
+        if not place.startswith("$") and employees[0].request("GET", _DOWNLOAD + place).status != 404:
             broken["erased"].append(place)
 
     for description, (token, *request) in promises.revoked.items():

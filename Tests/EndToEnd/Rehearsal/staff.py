@@ -169,21 +169,21 @@ class Employee(PatientClient):
                 self.say(lobby)
 
 
-def for_each(action, people):
-    """Calls `action` for several people at a time."""
+def for_each(action, employees):
+    """Calls `action` for several employees at a time."""
     with ThreadPoolExecutor(8) as pool:
-        return list(pool.map(action, people))
+        return list(pool.map(action, employees))
 
 
 @contextmanager
-def working(people, lobby, ends_sessions=False):
-    """Lets the people work during the block. The block receives a function that waits for a message of each.
+def working(employees, lobby, ends_sessions=False):
+    """Lets the employees work during the block. The block receives a function that waits for a message of each.
 
     Everyone writes before and after the block. With `ends_sessions`, the block must sign everyone out instead.
     """
-    ended, messages = threading.Event(), people[0].promises.messages
-    with ThreadPoolExecutor(len(people)) as pool:
-        days = [pool.submit(person.work, ended, lobby) for person in people]
+    ended, messages = threading.Event(), employees[0].promises.messages
+    with ThreadPoolExecutor(len(employees)) as pool:
+        days = [pool.submit(employee.work, ended, lobby) for employee in employees]
 
         def wait_for_everyone():
             since = now()
@@ -191,7 +191,7 @@ def working(people, lobby, ends_sessions=False):
             def silent():
                 for day in days:
                     assert not day.done(), day.result()
-                return {one.user for one in people} - {one.sender for one in messages.snapshot() if one.begun > since}
+                return {one.user for one in employees} - {one.sender for one in messages.snapshot() if one.begun > since}
 
             eventually(silent, "everyone has sent a message", PATIENCE_SECONDS, until=lambda users: not users)
 

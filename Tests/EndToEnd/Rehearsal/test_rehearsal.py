@@ -68,7 +68,7 @@ class Company:
         return self.nodes[0]
 
     @property
-    def people(self):
+    def employees(self):
         """Everyone who is signed in. Ben reads the imported rooms and owns the bridge."""
         return [self.ben, *self.staff]
 
@@ -79,8 +79,8 @@ class Company:
         return working(self.staff, self.lobby, **options)
 
     def broken_promises(self):
-        for_each(lambda person: person.listen(), self.staff)
-        return check(self.promises, self.people)
+        for_each(lambda employee: employee.listen(), self.staff)
+        return check(self.promises, self.employees)
 
     def add_node(self, server):
         """AddOrRemoveNodes.md"""
@@ -128,30 +128,30 @@ class Company:
         assert response.status in (200, 201), response.body
         return response.json()
 
-    def use_link(self, person, link):
+    def use_link(self, employee, link):
         """Chooses a password at a sign-in link or a recovery link, and signs in on a new device."""
-        browser, person.password = Browser([HTTPS]), secrets.token_hex(12)
+        browser, employee.password = Browser([HTTPS]), secrets.token_hex(12)
         assert browser.open(link).status == 200, browser.page.body
-        assert browser.fill(password=person.password).status in (200, 303), browser.page.body
-        person.sign_in()
+        assert browser.fill(password=employee.password).status in (200, 303), browser.page.body
+        employee.sign_in()
 
     def expect_new_secrets(self, reason):
         """Records that all tokens must stop working."""
-        for person in self.people:
-            self.promises.revoke_token(f"{person.user} before {reason}", person.token)
+        for employee in self.employees:
+            self.promises.revoke_token(f"{employee.user} before {reason}", employee.token)
         self.promises.revoke_token(f"SCIM before {reason}", self.scim_token, f"{scim.PREFIX}/Users")
         registration = yaml.safe_load(self.bridge.registration.read_text())
         self.promises.revoke_token(f"the bridge before {reason}", registration["as_token"])
 
-    def recover_exposed_accounts(self, people, reason):
-        """RespondToStolenNode.md, "Replace the passwords". `people` have not changed their passwords."""
+    def recover_exposed_accounts(self, employees, reason):
+        """RespondToStolenNode.md, "Replace the passwords". `employees` have not changed their passwords."""
         # Wrong passwords for many accounts would look like an attack.
-        self.promises.revoke_password(f"a password before {reason}", people[0].user, people[0].password)
+        self.promises.revoke_password(f"a password before {reason}", employees[0].user, employees[0].password)
         self.admin.cli("user", "recover", "anna")
         output = self.admin.cli("user", "recover", "--exposed", "--yes").stdout
         links = dict(re.findall(r"(@\S+)[^@]*?(https://\S+)", output))
-        assert links.keys() & {one.user for one in self.people} == {one.user for one in people}
-        for_each(lambda person: self.use_link(person, links[person.user]), people)
+        assert links.keys() & {one.user for one in self.employees} == {one.user for one in employees}
+        for_each(lambda employee: self.use_link(employee, links[employee.user]), employees)
         assert not self.admin.json("user", "list", "--exposed")["users"]
 
     def replace_integration_tokens(self):
@@ -185,11 +185,11 @@ class Company:
 
     def dismiss_someone(self):
         """Returns an employee from SCIM who has uploaded a file, and who no longer works."""
-        person = self.random.choice([one for one in self.staff if one.user in self.resources])
-        person.upload()
-        self.staff.remove(person)
-        self.promises.revoke_token(f"{person.user} after leaving", person.token)
-        return person
+        employee = self.random.choice([one for one in self.staff if one.user in self.resources])
+        employee.upload()
+        self.staff.remove(employee)
+        self.promises.revoke_token(f"{employee.user} after leaving", employee.token)
+        return employee
 
     def wait_for_erasures(self):
         wait(lambda: self.admin.json("approval", "list")["approvals"], "no erasure waits", lambda waiting: not waiting)
@@ -207,7 +207,7 @@ def import_synapse(company):
         founder.join(company.lobby)
         company.staff.append(company.employee(founder.user, team, synapse.port))
     company.ben = company.employee(user_id("ben"), port=synapse.port)
-    for_each(Employee.sign_in, company.people)
+    for_each(Employee.sign_in, company.employees)
     with company.working():
         for room in company.ben.get(f"{API}/joined_rooms")["joined_rooms"]:
             promises.witness(company.ben, room)
@@ -237,9 +237,9 @@ def import_synapse(company):
     node.copy(synapse.folder, synapse.folder)
     assert "The check passed" in node.cli("import", "synapse", "--check", "--from", synapse.config).stdout
     node.cli("import", "synapse", "--owner", "anna", "--from", synapse.config)
-    for person in company.people:
-        person.close()
-        person.connection = Client(HTTPS, token=person.token, timeout=90).connection
+    for employee in company.employees:
+        employee.close()
+        employee.connection = Client(HTTPS, token=employee.token, timeout=90).connection
 
 
 def grow_to_three_nodes(company):
@@ -251,7 +251,7 @@ def grow_to_three_nodes(company):
 
 def provision_staff(company):
     """RollOut.md and ProvisionWithSCIM.md"""
-    admin, newcomers = company.admin, []
+    admin, hires = company.admin, []
     admin.cli("policy", "set", "network.office_networks", OFFICE)
     company.connect_directory()
 
@@ -272,14 +272,14 @@ def provision_staff(company):
             admin.cli("group", "link", group, room)
             if team in active_teams:
                 chosen = company.random.sample(names, ACTIVE_MEMBERS)
-                newcomers += [company.employee(user_id(name), room) for name in chosen]
+                hires += [company.employee(user_id(name), room) for name in chosen]
         wait(lambda: not admin.json("group", "status")["pending_changes"], "the rooms match the groups")
         links = {one["user_id"]: one["link"] for one in admin.json("user", "sign-in-links")["links"]}
         assert company.resources.keys() <= links.keys()
-        for_each(lambda person: company.use_link(person, links.pop(person.user)), newcomers)
+        for_each(lambda employee: company.use_link(employee, links.pop(employee.user)), hires)
     assert company.resources.keys() <= company.ben.get(company.ben.room_path(lobby, "joined_members"))["joined"].keys()
-    assert all(person.state(person.team, "m.room.encryption") for person in newcomers)
-    company.staff, company.lobby = company.staff + newcomers, lobby
+    assert all(employee.state(employee.team, "m.room.encryption") for employee in hires)
+    company.staff, company.lobby = company.staff + hires, lobby
     company.unused_link = links[min(links.keys() & company.resources.keys())]
 
 
@@ -352,10 +352,10 @@ def respond_to_a_stolen_node(company):
             admin.cli("cluster", "remove", stolen.name, "--compromised", "--recovery-file", file, "--yes")
     assert Browser([HTTPS]).open(company.unused_link).status == 400
 
-    for_each(lambda person: person.sign_in(keeps_device=True), company.people)
+    for_each(lambda employee: employee.sign_in(keeps_device=True), company.employees)
     # The victim misses the deadline and loses the device, which first receives the keys that were sent to it.
     victim.listen()
-    for_each(Employee.change_password, [person for person in company.people if person is not victim])
+    for_each(Employee.change_password, [employee for employee in company.employees if employee is not victim])
     company.recover_exposed_accounts([victim], "the theft")
     with company.working():
         stolen_user = premises.backups.replace_credentials()
@@ -461,7 +461,7 @@ def restore_after_the_attack(company):
     company.recovery_file = company.context.scratch / "warbler-recovery.txt.new"
     company.start_backup("offsite:backups/after-attack")
     company.wait_for_erasures()
-    company.recover_exposed_accounts(company.people, "the ransomware")
+    company.recover_exposed_accounts(company.employees, "the ransomware")
     with company.working():
         company.replace_integration_tokens()
         for number in (2, 3):
@@ -474,17 +474,17 @@ def restore_after_the_attack(company):
 
 def break_every_kind_of_promise(company):
     """Shows that the checker can fail, by changing the server or the record behind its back."""
-    promises, person = company.promises, company.staff[-1]
+    promises, employee = company.promises, company.staff[-1]
 
     def redact(client, room, event):
         client.put(client.room_path(room, f"redact/{quote(event, safe='')}/{secrets.token_hex(4)}"), {})
 
-    redact(person, company.lobby, person.say(company.lobby))
+    redact(employee, company.lobby, employee.say(company.lobby))
     redact(company.ben, *next(key for key, (sender, _) in promises.history.items() if sender == company.ben.user))
-    person.call("DELETE", f"{API}/room_keys/keys?version={person.backup_version}")
+    employee.call("DELETE", f"{API}/room_keys/keys?version={employee.backup_version}")
     company.admin.cli("media", "purge", f"mxc://{next(iter(promises.files))}", "--yes")
-    promises.erased.add(person.say(company.lobby))
-    promises.revoke_token("a valid token", person.token)
+    promises.erased.add(employee.say(company.lobby))
+    promises.revoke_token("a valid token", employee.token)
     assert company.broken_promises().keys() == {"messages", "history", "room keys", "files", "erased", "credentials"}
 
 

@@ -62,7 +62,7 @@ struct DemoCommand: ParsableCommand {
             if isAtEnd || byte == UInt8(ascii: "\n") {
                 return String(decoding: line, as: UTF8.self).filter { !$0.isWhitespace }
             }
-            line.append(byte)
+            if line.count < 100 { line.append(byte) }
         }
         return nil
     }

@@ -17,7 +17,7 @@ struct SampleOrganisation: Sendable {
     static let visitor = "alice"
     private static let everyone = "all-staff"
 
-    private static let people = [
+    private static let employees = [
         (name: visitor, displayName: "Alice Martin", groups: ["Engineering", "Sales", "Support"]),
         (name: "bruno", displayName: "Bruno Costa", groups: ["Engineering"]),
         (name: "chen", displayName: "Chen Wei", groups: ["Engineering"]),
@@ -81,7 +81,7 @@ struct SampleOrganisation: Sendable {
         let port = cluster.nodes[0].port
         try cluster.call(\.userCreate, .init(name: Self.owner, role: "owner", password: password))
         try cluster.call(\.policySet, .init(name: "alerts.room_members", value: Self.owner))
-        for (name, displayName, _) in Self.people {
+        for (name, displayName, _) in Self.employees {
             let request = UserCreateRequest(
                 name: name,
                 displayName: displayName,
@@ -128,8 +128,8 @@ struct SampleOrganisation: Sendable {
 
     private static func members(of room: Room) -> [String] {
         room.group == everyone
-            ? [owner] + people.map(\.name)
-            : people.filter { $0.groups.contains(room.group) }.map(\.name)
+            ? [owner] + employees.map(\.name)
+            : employees.filter { $0.groups.contains(room.group) }.map(\.name)
     }
 
     private static func create(
