@@ -7,6 +7,7 @@ import pytest
 
 from harness import media
 from harness.cluster_chat import finish, start_chat
+from harness.eventually import eventually
 from harness.history import History
 from harness.matrix import Client
 from harness.node import binary
@@ -38,6 +39,29 @@ def test_seeds_form_one_cluster_and_an_emptied_first_seed_rejoins_it(context):
     a.wait_ready()
     assert "@anna:" in a.cli("user", "list").stdout
     cluster.await_members(3)
+
+
+@pytest.mark.timeout(120)
+def test_seeds_form_a_cluster_with_root_keys_from_the_environment(context):
+    cluster = SeededCluster(context, "abc")
+    for node in cluster.nodes.values():
+        node.settings["keys"] = {"provider": "env", "variable": "ROOT_KEY"}
+        node.wrapper = ["env", f"ROOT_KEY={secrets.token_hex(32)}"]
+        node.write_config()
+    cluster.start("abc")
+    cluster.await_members(3)
+
+    # The recovery restarts the process, which must find the erased variable again.
+    a, b, c = cluster.nodes.values()
+    a.create_account("anna", "a long password")
+    b.kill(), c.kill()
+    cluster.wait_until(lambda status: status["quorum"] != "yes", a)
+    eventually(
+        lambda: a.cli("cluster", "recover", "--yes", "--not-compromised", check=False, timeout=120).returncode == 0,
+        "no partition has a quorum, and the node recovers",
+        60,
+    )
+    assert "@anna:" in a.cli("user", "list").stdout
 
 
 @pytest.mark.timeout(120)

@@ -153,10 +153,6 @@ package struct ClusterRecovery: Sendable {
             try seal.distrustGenerations(before: (newest ?? 0) + 1)
         }
         isComplete = true
-        if configuration.keys.provider == .env {
-            let key = hexadecimal(root.secret.exposedBytes)
-            RecoveredDirectory.rootKey.withLock { $0 = (configuration.keys.variable, key) }
-        }
         try files.auditSpool.move(to: seal) { try RecoveredDirectory.commit(in: directory) }
         return ClusterRecoverResponse(
             completeUntil: Int64(completeTime.milliseconds),

@@ -122,10 +122,18 @@ package struct NodeFiles: Sendable {
 
     package static func hasLog(_ directory: String) -> Bool { exists(directory + "/log/CURRENT") }
 
+    /// The root key from the environment, whose variable was erased when it was read.
+    static let environmentKey = Mutex<(variable: String, key: RootKey)?>(nil)
+
+    /// Loads the root key from its provider. It can be called repeatedly.
     package static func rootKey(_ configuration: Configuration) throws -> RootKey {
+        let keys = configuration.keys
+        if keys.provider == .env, let known = environmentKey.withLock({ $0 }) { return known.key }
         var policy = RootKeyPolicy(dataDirectory: configuration.data.directory)
         policy.requiresSeparateDevice = configuration.keys.requireSeparateRootKey
-        return try source(configuration.keys).load(policy, retryingFor: 30)
+        let key = try source(keys).load(policy, retryingFor: 30)
+        if keys.provider == .env { environmentKey.withLock { $0 = (keys.variable, key) } }
+        return key
     }
 
     /// The purpose for which the log is opened.

@@ -4,7 +4,7 @@ import KeyFiles
 package import PeerLinks
 import Platform
 import Primitives
-package import Synchronization
+import Synchronization
 
 /// The replacement of a data directory's contents by a recovered copy that was built inside it.
 ///
@@ -41,10 +41,6 @@ package enum RecoveredDirectory {
         }
     }
 
-    /// A root key that came from the environment. The variable was cleared when it was read, and
-    /// the restarted process needs it again.
-    package static let rootKey = Mutex<(variable: String, key: String)?>(nil)
-
     package static func path(in directory: String) -> String { directory + "/recovered" }
     private static func markerPath(in directory: String) -> String { directory + "/recovering" }
 
@@ -60,7 +56,9 @@ package enum RecoveredDirectory {
         for name in (try? fileNames(in: "/proc/self/fd")) ?? [] {
             if let open = Int32(name), open > STDERR_FILENO { _ = fcntl(open, F_SETFD, FD_CLOEXEC) }
         }
-        if let (variable, key) = rootKey.withLock({ $0 }) { setenv(variable, key, 1) }
+        if let (variable, key) = NodeFiles.environmentKey.withLock({ $0 }) {
+            setenv(variable, hexadecimal(key.secret.exposedBytes), 1)
+        }
         NotificationSocket.restoreEnvironment()
         execv("/proc/self/exe", CommandLine.unsafeArgv)
     }
