@@ -35,8 +35,8 @@ extension ErrorCatalogue {
             """,
             """
             Before a recovery, repair the network instead. If the other nodes are switched off, \
-            restore the newer backup, or accept the loss with `warbler cluster recover --yes \
-            --force`. After a recovery, stop the nodes of one cluster and add them to the other \
+            restore the newer backup, or repeat the command with --force to accept the loss. \
+            After a recovery, stop the nodes of one cluster and add them to the other \
             cluster as new nodes. See `warbler guide RecoverFromQuorumLoss`.
             """
         ),
@@ -51,7 +51,7 @@ extension ErrorCatalogue {
             """,
             """
             On the other node, run `warbler cluster recover` to see up to which time its data is \
-            complete. Then run `warbler cluster recover --yes` there. After the recovery, delete \
+            complete. Then confirm the recovery as the command describes. After the recovery, delete \
             the data on this machine with `warbler setup --uninstall --purge`, and add the machine \
             again with `warbler cluster add NAME`. See `warbler guide RecoverFromQuorumLoss`.
             """

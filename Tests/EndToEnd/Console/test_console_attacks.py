@@ -62,7 +62,7 @@ def test_recovery_from_quorum_loss_revives_no_session_and_no_token(context):
         node.kill()
     console.node.launch()
     eventually(
-        lambda: console.node.cli("cluster", "recover", "--yes", "--force", check=False, timeout=120).returncode == 0,
+        lambda: console.node.cli("cluster", "recover", "--yes", "--not-compromised", "--force", check=False, timeout=120).returncode == 0,
         "the node recovers", 180, interval=1,
     )  # fmt: skip
     console.wait_until(lambda status: status["quorum"] == "yes", console.node, 120)

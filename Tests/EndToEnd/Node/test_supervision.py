@@ -71,7 +71,7 @@ def test_a_node_without_a_quorum_reports_ready_and_keeps_notifying_after_a_recov
     health = second.cli("health", check=False)
     assert health.returncode == 1 and health.stdout.startswith("not ready: no quorum"), health
     # The process re-executes itself. After STOPPING=1, systemd would kill it.
-    second.cli("cluster", "recover", "--yes")
+    second.cli("cluster", "recover", "--yes", "--not-compromised")
     assert "STOPPING=1" not in notifications.until("STATUS=Ready")
 
 

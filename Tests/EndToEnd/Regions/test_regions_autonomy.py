@@ -250,7 +250,7 @@ def test_root_locks_a_user_on_a_node_without_a_quorum(context, ending):
     if ending == "recover":
         for region in "eu", "us":
             cluster.destroy(region)
-        node.cli("cluster", "recover", "--yes", "--force", timeout=120)
+        node.cli("cluster", "recover", "--yes", "--not-compromised", "--force", timeout=120)
         assert refusal(Client.login, node.port, "anna").errcode == "M_USER_LOCKED"
         assert refusal(ben.clone(node.port).sync).errcode == "M_UNKNOWN_TOKEN"
         return

@@ -299,7 +299,7 @@ def test_fenced_region_stops_when_it_returns_and_keeps_its_data(context):
     for node in fenced[1:]:
         node.stop()
     cluster.wait_until(lambda status: status["nodes_up"] == "1 of 6", fenced[0])
-    fenced[0].cli("cluster", "recover", "--yes", timeout=120)
+    fenced[0].cli("cluster", "recover", "--yes", "--not-compromised", timeout=120)
     assert abandoned in _history(Client.login(fenced[0].port, "mei"), room)
 
 
@@ -387,7 +387,7 @@ def test_recovery_survives_a_lost_survivor_a_crash_and_lost_files(context):
         if node is not standby:
             node.kill()
     cluster.wait_until(lambda status: status["nodes_up"] == "1 of 6", standby)
-    standby.cli("cluster", "recover", "--yes", "--force", timeout=120)
+    standby.cli("cluster", "recover", "--yes", "--not-compromised", "--force", timeout=120)
     mei = Client.login(standby.port, "mei")
     assert {event, _send(mei, room)} <= _history(mei, room)
 

@@ -170,7 +170,7 @@ def test_lost_region_is_recovered_offline_by_following_the_how_to_page(context, 
     healthy_rooms = ["us"] if lost == "eu" else ["eu", "shared"]
     server.send_until(healthy_rooms, outage_is_long, "the surviving region continues")
     server.send(*healthy_rooms)
-    refused = chosen.cli("cluster", "recover", "--yes", "--force", check=False)
+    refused = chosen.cli("cluster", "recover", "--yes", "--not-compromised", "--force", check=False)
     assert refused.returncode == 1 and "still have a quorum" in refused.stderr, refused
 
     page.run(chosen, "cluster status")
@@ -228,9 +228,9 @@ def test_recovery_during_a_network_partition_is_refused_and_raises_alarms_if_for
 
     # No client writes, so only the manifests show that the majority is running.
     eventually(lambda: "--force" in _dry_run(isolated)["next_step"], "the dry run finds a newer manifest")
-    refused = isolated.cli("cluster", "recover", "--yes", check=False)
+    refused = isolated.cli("cluster", "recover", "--yes", "--not-compromised", check=False)
     assert refused.returncode == 1 and "E-CLUSTER-SPLIT" in refused.stderr, refused
-    isolated.cli("cluster", "recover", "--yes", "--force", timeout=120)
+    isolated.cli("cluster", "recover", "--yes", "--not-compromised", "--force", timeout=120)
     assert not any(node.metric("warbler_split_brain") for node in cluster.running())
 
     network.heal()
@@ -255,5 +255,5 @@ def test_recovery_is_refused_while_a_third_region_reaches_the_voters(context):
     cluster.wait_until(lambda status: status["quorum"] != "yes" and "Both are running" in status["next_step"], isolated)
 
     # There is no backup, so the node in Asia provides the only evidence.
-    refused = isolated.cli("cluster", "recover", "--yes", check=False, timeout=120)
+    refused = isolated.cli("cluster", "recover", "--yes", "--not-compromised", check=False, timeout=120)
     assert refused.returncode == 1 and "E-CLUSTER-SPLIT" in refused.stderr, refused

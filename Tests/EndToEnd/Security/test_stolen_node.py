@@ -122,10 +122,12 @@ def test_quorum_loss_recovery_does_not_trust_keys_whose_replacement_the_survivor
     cluster.wait_until(lambda status: status["quorum"] != "yes", survivor)
 
     if has_backup:
-        assert "cannot verify" in survivor.cli("cluster", "recover", "--yes", check=False, timeout=120).stderr
+        refused = survivor.cli("cluster", "recover", "--yes", "--not-compromised", check=False, timeout=120)
+        assert "cannot verify" in refused.stderr
     else:
-        assert "--compromised" in survivor.cli("cluster", "recover", timeout=120).stdout
-    survivor.cli("cluster", "recover", "--yes", "--force" if has_backup else "--compromised", timeout=120)
+        assert "if a node was stolen" in survivor.cli("cluster", "recover", "--yes", check=False).stderr
+    answer = ["--not-compromised", "--force"] if has_backup else ["--compromised"]
+    survivor.cli("cluster", "recover", "--yes", *answer, timeout=120)
     assert _keys(survivor)["compromised_generations"] == 1
     with anna.clone() as client, pytest.raises(Refused, match="M_UNKNOWN_TOKEN"):
         client.sync()

@@ -36,7 +36,7 @@ package struct ClusterRecovery: Sendable {
     private static let replacementNotice =
         "The server keys will be replaced, which ends all sessions. "
     private static let theftNotice =
-        "If a node was stolen, add --compromised, even if you have already replaced the keys. "
+        "If a node was stolen, use --compromised, even if you have already replaced the keys. "
 
     private var node: RocksNode { view.node }
 
@@ -48,7 +48,7 @@ package struct ClusterRecovery: Sendable {
         guard !request.compromised || node.featureLevel >= .integrations else {
             throw .badArgument(
                 "Cannot replace the server keys during an upgrade. Block client access, recover "
-                    + "without --compromised, finalize the upgrade, and run "
+                    + "with --not-compromised, finalize the upgrade, and run "
                     + "`warbler keys rotate --cluster --compromised`."
             )
         }
@@ -100,10 +100,7 @@ package struct ClusterRecovery: Sendable {
         let isAhead = completeTime.wallTime > WallTime.now
         let backups = readBackups()
         let obstacle = try findObstacle(survivor, backups, isForced: request.force)
-        // The other nodes may have replaced stolen keys after this node lost contact.
-        let replacesKeys =
-            request.compromised
-            || node.featureLevel >= .integrations && backups.contains { $0.manifest == nil }
+        var replacesKeys = request.compromised || suggestsReplacedKeys(backups)
         guard request.confirm else {
             return ClusterRecoverResponse(
                 completeUntil: Int64(completeTime.milliseconds),
@@ -112,7 +109,9 @@ package struct ClusterRecovery: Sendable {
                     + "This was a dry run. Writes after \(utc(completeTime)) may be lost, "
                     + "and the other nodes will be removed permanently. "
                     + (replacesKeys ? Self.replacementNotice : Self.theftNotice)
-                    + (obstacle?.message ?? "To proceed, run `warbler cluster recover --yes`.")
+                    + (obstacle?.message
+                        ?? "To proceed, repeat the command with --yes, and with either "
+                        + "--compromised or --not-compromised.")
             )
         }
         if let obstacle { throw obstacle }
@@ -141,9 +140,11 @@ package struct ClusterRecovery: Sendable {
         }
         // The other nodes may have returned while the copy was written.
         try checkMajorityIsLost()
-        if let obstacle = try findObstacle(survivor, readBackups(), isForced: request.force) {
+        let laterBackups = readBackups()
+        if let obstacle = try findObstacle(survivor, laterBackups, isForced: request.force) {
             throw obstacle
         }
+        if suggestsReplacedKeys(laterBackups) { replacesKeys = true }
         try checkNothingWasCommitted(since: survivor)
         let seal = try restored.seal()
         try seal.distrustGenerations(before: files.keyRings.seal.firstTrustedGeneration)
@@ -162,6 +163,11 @@ package struct ClusterRecovery: Sendable {
             entries: Int64(written.records),
             corruptEntries: Int64(survivor.lost)
         )
+    }
+
+    /// Returns whether the other nodes may have replaced stolen keys after this node lost contact.
+    private func suggestsReplacedKeys(_ backups: [Backup]) -> Bool {
+        node.featureLevel >= .integrations && backups.contains { $0.manifest == nil }
     }
 
     /// Returns the data partitions that a lost region may have changed for a long time while it was

@@ -343,7 +343,8 @@ struct ClusterRecover: ParsableCommand {
             Without --yes, the command changes nothing. It reports the time up to which the data \
             is complete and the number of log entries that may be missing.
 
-            With --yes, the node recovers and restarts. It keeps its previous data for one week, \
+            With --yes, the node recovers and restarts. You must also specify --compromised or \
+            --not-compromised. The node keeps its previous data for one week, \
             as before-recovery-* in the data directory. The other nodes cannot return with their \
             old data; add them as new nodes with `warbler cluster add`.
 
@@ -363,12 +364,20 @@ struct ClusterRecover: ParsableCommand {
     var force = false
     @Flag(help: "Replace the server keys before serving clients. Use this if a node was stolen.")
     var compromised = false
+    @Flag(help: "Keep the server keys and the sessions, because no node was stolen.")
+    var notCompromised = false
     @OptionGroup var node: NodeOptions
 
     func validate() throws {
         try require(
-            region == nil || !force && !compromised,
-            "--force and --compromised cannot be used with --region."
+            region == nil || !force && !compromised && !notCompromised,
+            "--force, --compromised and --not-compromised cannot be used with --region."
+        )
+        // The node may have missed the replacement of stolen keys, so there is no safe default.
+        try require(
+            region != nil || !yes || compromised != notCompromised,
+            "Add --compromised if a node was stolen, even if you have already replaced the keys. "
+                + "Otherwise, add --not-compromised."
         )
     }
 
