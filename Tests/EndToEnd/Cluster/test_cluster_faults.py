@@ -106,6 +106,27 @@ def test_membership_changes_during_a_partition_lose_no_acknowledged_message(cont
 
 
 @pytest.mark.timeout(180)
+@pytest.mark.parametrize("count", [2, 3, 4])
+def test_peers_that_crash_right_after_a_removal_do_not_wait_for_the_removed_voter(context, count):
+    cluster = Cluster(context, count, FEW)
+    removed, member = cluster.nodes.pop("a"), cluster.nodes["b"]
+    anna = Client.register(member.port, "anna")
+    room = anna.create_room()
+    member.cli("cluster", "drain", "1")
+    eventually(
+        lambda: member.cli("cluster", "remove", "1", "--yes", check=False), "the removal is accepted", 60,
+        until=lambda result: result.returncode == 0,
+    )  # fmt: skip
+    for node in (removed, *cluster.nodes.values()):
+        node.kill()
+    for node in cluster.nodes.values():
+        node.launch()
+    member.wait_ready()
+    cluster.wait_until(lambda status: all(one["id"] != 1 or one["voter_count"] == 0 for one in status["nodes"]), member)
+    anna.send(room, "after", "after the removal")
+
+
+@pytest.mark.timeout(180)
 def test_node_removed_while_offline_cannot_rejoin_with_its_old_data(context):
     cluster = Cluster(context, 3, FEW)
     history = History()
