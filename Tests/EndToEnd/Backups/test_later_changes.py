@@ -202,6 +202,29 @@ def test_exclusions_from_a_replacement_room_outlast_a_restore_that_undoes_the_up
     site.node.cli("rebuild")
 
 
+def test_bans_that_an_upgrade_copied_can_be_discarded_and_ended(context):
+    site = Site(context)
+    anna, old = site.anna, site.room
+    mona, *others = (site.member(name) for name in ("mona", "victim", "pardoned", "returned", "banned"))
+    victim, pardoned, returned, banned = others
+    site.promote(mona)
+    site.start_backup()
+    moment = restore_point()
+    site.moderate(mona, "ban", victim)
+    for action, client in (("ban", pardoned), ("kick", returned), ("ban", banned)):
+        site.moderate(anna, action, client)
+    for version in ("12", "10"):
+        site.room = anna.post(anna.room_path(site.room, "upgrade"), {"new_version": version})["replacement_room"]
+    site.moderate(anna, "unban", pardoned)
+    for client in (pardoned, returned):
+        client.join(site.room)
+
+    site.room = old
+    report = site.restore(moment, "--discard", f"ban:{mona.user}")
+    assert report.items() >= {("ban", "@mona", "discarded"): 1, ("ban", "@anna", "kept"): 1}.items()
+    assert [site.membership(client)["membership"] for client in others] == ["join", "join", "join", "ban"]
+
+
 def test_one_restore_undoes_the_vandalism_of_an_administrator_and_a_moderator(context):
     site = Site(context)
     adam, mona, leaver, erased = (site.member(name) for name in ("adam", "mona", "leaver", "erased"))

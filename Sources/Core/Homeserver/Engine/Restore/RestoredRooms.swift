@@ -36,9 +36,22 @@ struct RestoredRooms {
         var redactions: [[UInt8]] = []
     }
 
+    /// A room that a later upgrade created.
+    private struct Replacement {
+        /// The restored room from which it descends.
+        var origin: RoomID
+        /// The number of upgrades since `origin`.
+        var generation: Int
+        /// The users whose bans the upgrade copies.
+        var inheritedBans: Set<UserID>
+    }
+
     private var rooms: [RoomID: Room] = [:]
-    /// The restored room from which each later replacement descends.
-    private var origins: [RoomID: RoomID] = [:]
+    private var replacements: [RoomID: Replacement] = [:]
+    /// The banned users of each room in the original history, including the discarded bans.
+    private var bannedUsers: [RoomID: Set<UserID>] = [:]
+    /// The inherited bans whose copies have not been read yet.
+    private var awaitedBans: [RoomID: Set<UserID>] = [:]
     private var roomsByNumber: [PartitionID: [UInt64: RoomID]] = [:]
     /// The events that must not be appended, because the log has them. An earlier restore may have
     /// copied them into a later timeline.
@@ -76,7 +89,7 @@ struct RestoredRooms {
         if let member = event.member {
             let membership = membershipValue(event)
             rooms[room]?.members[member] = (membership, event.eventID)
-            if membership == "ban" { bans.insert(event.eventID) }
+            recordMembership(event, of: member, in: room)
             if membership != "join" { restoredEvents.insert(event.eventID) }
         } else if event.stateKey == "" {
             if SendEvent.policySlots.contains(StateSlot(event.type.raw)) {
@@ -86,6 +99,16 @@ struct RestoredRooms {
             if RoomHead.strippedTypes.contains(event.type.raw) {
                 strippedEvents.insert(event.eventID)
             }
+        }
+    }
+
+    private mutating func recordMembership(_ event: StoredEvent, of member: UserID, in room: RoomID)
+    {
+        if membershipValue(event) == "ban" {
+            bans.insert(event.eventID)
+            bannedUsers[room, default: []].insert(member)
+        } else {
+            bannedUsers[room]?.remove(member)
         }
     }
 
@@ -106,12 +129,19 @@ struct RestoredRooms {
 
     // MARK: After the restore point
 
-    /// Returns the change that a later event makes, or nil if the restored log has the event.
+    /// Returns the change that a later event makes, or nil if the restored log has the event or
+    /// if the event is an upgrade's copy of a ban.
     mutating func change(of fact: EventAppended, at time: WallTime) -> LaterChange? {
         let event = fact.event
         guard !restoredEvents.contains(event.eventID) else { return nil }
         let (kind, subject) = fact.laterChange
-        if kind == .ban { bans.insert(event.eventID) }
+        if let member = event.member {
+            recordMembership(event, of: member, in: fact.roomID)
+            if awaitedBans[fact.roomID]?.remove(member) != nil, kind == .ban {
+                restoredEvents.insert(event.eventID)
+                return nil
+            }
+        }
         let isUnban = kind == .removal && !bans.isDisjoint(with: event.authEvents)
         let sender = ByteString(event.sender)
         return LaterChange(isUnban ? .unban : kind, by: sender, of: subject, at: time)
@@ -128,8 +158,26 @@ struct RestoredRooms {
             } else if case .eventAppended(let old) = fact, old.event.type == "m.room.tombstone",
                 let replacement, replacement != old.roomID
             {
-                origins[replacement] = origins[old.roomID] ?? old.roomID
+                recordUpgrade(of: old.roomID, to: replacement)
             }
+        }
+    }
+
+    private mutating func recordUpgrade(of old: RoomID, to id: RoomID) {
+        let replacement =
+            replacements[id]
+            ?? Replacement(
+                origin: replacements[old]?.origin ?? old,
+                generation: (replacements[old]?.generation ?? 0) + 1,
+                inheritedBans: bannedUsers[old] ?? []
+            )
+        if replacements.updateValue(replacement, forKey: id) == nil {
+            awaitedBans[id] = replacement.inheritedBans
+        }
+        // The original ban stands for its copy, so an unban in the replacement ends it.
+        for member in replacement.inheritedBans {
+            let ban = rooms[replacement.origin]?.exclusions[member]?.removeValue(forKey: old)
+            rooms[replacement.origin]?.exclusions[member]?[id] = ban
         }
     }
 
@@ -151,7 +199,7 @@ struct RestoredRooms {
                 rooms[id]?.successors[slot] = event
             }
         } else if let member = event.member {
-            let origin = origins[id] ?? id
+            let origin = replacements[id]?.origin ?? id
             guard rooms[origin]?.members[member]?.membership != "ban" else { return }
             let isBanned = rooms[origin]?.exclusions[member]?[id]?.isBan == true
             // An unban does not make the user a member again, so it replaces the ban.
@@ -164,7 +212,11 @@ struct RestoredRooms {
                     isBan: kind == .ban
                 )
             } else if !isBanned, membershipValue(event) == "join" {
-                rooms[origin]?.exclusions[member]?[id] = nil
+                let generation = replacements[id]?.generation ?? 0
+                for (room, exclusion) in rooms[origin]?.exclusions[member] ?? [:]
+                where !exclusion.isBan && (replacements[room]?.generation ?? 0) <= generation {
+                    rooms[origin]?.exclusions[member]?[room] = nil
+                }
             }
         }
     }
