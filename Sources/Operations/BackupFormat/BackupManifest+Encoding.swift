@@ -85,8 +85,8 @@ extension BackupManifest {
         if let signer, !signer.isSignature(signature, of: body) {
             throw ArchiveError.unrecognized(
                 "the signature of the manifest is invalid: the manifest is corrupt or "
-                    + "belongs to another cluster, or the recovery file needs `warbler backup "
-                    + "reissue`"
+                    + "belongs to another cluster, or the server keys were stolen and the manifest "
+                    + "needs the recovery file from before or after `warbler backup reissue`"
             )
         }
         var header = ByteReader(Array(body.dropFirst(Self.magic.count).prefix(3)))

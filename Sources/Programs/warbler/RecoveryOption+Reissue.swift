@@ -58,7 +58,8 @@ extension RecoveryOption {
         } catch { throw Outcome.fail("\(error)", Outcome.refused) }
         Terminal.note(
             "Issued a new recovery file in \(path). Replace all stored copies with it. \(kept) "
-                + "still trusts the stolen key; use it only for earlier snapshot files.\n"
+                + "still trusts the stolen key; use it only for earlier snapshot files, and for a "
+                + "target that has no base backup with the new keys yet.\n"
         )
         guard !failures.isEmpty else { return }
         throw Outcome.fail(

@@ -22,10 +22,11 @@ def _verify(key, target):
     return subprocess.run(command, capture_output=True, text=True)
 
 
-def _restored(context, name, key, place, moment=None):
+def _restored(context, name, key, place, moment=None, has_stolen_signature=False):
     node = context.node(name, settings=FEW)
     result = restore(node, key, place, moment)
     assert result.returncode == 0, result.stderr
+    assert ("the thief may have forged it" in result.stderr) == has_stolen_signature, result.stderr
     return node.start()
 
 
@@ -111,7 +112,7 @@ def test_backup_advances_while_the_base_backup_after_a_theft_is_incomplete(conte
             until=lambda one: one.get("restorable_until", 0) > sent,
         )  # fmt: skip
         assert status["new_base_bytes"] == 0 and not status["healthy"]
-        new = _restored(context, theft, old_key, target)
+        new = _restored(context, theft, old_key, target, has_stolen_signature=True)
         assert read_messages(anna.clone(new.port), room) == messages
         new.stop()
 
@@ -123,6 +124,23 @@ def test_backup_advances_while_the_base_backup_after_a_theft_is_incomplete(conte
         new = _restored(context, name, key, target, time_option)
         assert read_messages(Client.login(new.port, anna.user), room) == messages
         new.stop()
+
+
+@pytest.mark.timeout(120)
+def test_restore_warns_if_a_thief_has_put_back_a_pinned_manifest_from_after_the_theft(context):
+    node = context.node(settings=FAST_RETRY).start()
+    key, target = context.scratch / "recovery", context.scratch / "target"
+    node.cli("backup", "start", str(target), "--recovery-file", str(key))
+    wait_for_backup(node)
+    obstacle = _block_next_base_backup(target)
+    node.cli("keys", "rotate", "--cluster", "--compromised", "--yes", timeout=120)
+    rotated = time.time() * 1_000
+    eventually(lambda: backup_status(node)["targets"][0].get("restorable_until", 0) > rotated, "the backup advances", 60)
+    node.stop()
+    copy = shutil.copytree(target, context.scratch / "copy")
+    obstacle.rmdir()
+    node.start().cli("backup", "reissue", "--recovery-file", str(key), timeout=120)
+    _restored(context, "new", key, copy, has_stolen_signature=True)
 
 
 @pytest.mark.timeout(240)

@@ -185,9 +185,11 @@ package struct RestoreCluster {
         return min(end, latest)
     }
 
+    /// - Parameter isPinned: Whether only a pin of the recovery file makes the newest manifest valid.
     func restore<Source: RestoreSource & ~Copyable>(
         _ reader: inout Source,
         with recovery: RecoveryFile,
+        isPinned: Bool = false,
         fileSources: FileSources? = nil
     ) throws -> JSONValue {
         let directory = configuration.data.directory
@@ -272,6 +274,14 @@ package struct RestoreCluster {
                 """
                 Warning: the server keys in this source were stolen, so the restore has replaced \
                 them. Run `warbler backup reissue` before you start backups again.
+                """
+            )
+        } else if isPinned || recovery.signer.map(written.serverKeys.isCompromised) == true {
+            writeError(
+                """
+                Warning: this source is signed with stolen keys, so the thief may have forged it. \
+                Review the accounts, roles and integrations before users connect. See `warbler \
+                guide RespondToStolenNode`.
                 """
             )
         }

@@ -11,6 +11,8 @@ struct RestoredServerKeys {
     var stolenSigners: Set<BackupSigner.PublicKey> = []
     /// Whether the source trusts a generation that a thief has.
     var areStolen = false
+    /// The signers of the first generation and of each one that followed a compromise.
+    private var anchors: [BackupSigner.PublicKey] = []
     private var lastGeneration: UInt32 = 0
     /// The secret of the newest generation.
     private var newestSecret: SecretKey?
@@ -32,8 +34,15 @@ struct RestoredServerKeys {
         }
         // A thief who has any trusted generation also has the oldest one.
         if key.id == ServerSecret.tokenMAC.rawValue || live.kind == .serverAfterCompromise {
-            areStolen = stolenSigners.contains(try BackupSigner(live.secret).publicKey)
+            let anchor = try BackupSigner(live.secret).publicKey
+            anchors.append(anchor)
+            areStolen = stolenSigners.contains(anchor)
         }
+    }
+
+    /// Returns whether the keys of the source show that a thief has `signer`.
+    func isCompromised(_ signer: BackupSigner.PublicKey) -> Bool {
+        anchors.dropLast().contains(signer)
     }
 
     /// Returns a new generation that marks all others as compromised.
