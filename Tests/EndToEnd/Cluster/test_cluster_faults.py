@@ -4,6 +4,8 @@ import os
 import random
 import shutil
 import signal
+import subprocess
+import sys
 
 import pytest
 
@@ -16,6 +18,7 @@ from harness.history import History, page_to_start
 from harness.loop_disk import LoopDisk, require
 from harness.matrix import Client, now
 from harness.network import Network
+from harness.wire import hosts
 
 FEW = {"partitions": {"count": 8}}
 #: The size in bytes of an encrypted file's header.
@@ -124,6 +127,17 @@ def test_peers_that_crash_right_after_a_removal_do_not_wait_for_the_removed_vote
     member.wait_ready()
     cluster.wait_until(lambda status: all(one["id"] != 1 or one["voter_count"] == 0 for one in status["nodes"]), member)
     anna.send(room, "after", "after the removal")
+
+
+def test_closed_connections_do_not_make_a_node_avoid_the_default_cluster_port(context):
+    with Network() as network:
+        cluster = Cluster(context, 1, FEW, network)
+        node = cluster.nodes["a"]
+        # The side that closes first keeps the connection in the state TIME_WAIT.
+        script = "from socket import *; s = create_server(('', 8449)); c = create_connection(('127.0.0.1', 8449)); s.accept()[0].close()"
+        subprocess.run([*node.wrapper, sys.executable, "-c", script], check=True)
+        node.cli("cluster", "add", "b", "--address", hosts[node.port])
+        assert cluster.status()["nodes"][0]["address"] == f"{hosts[node.port]}:8449"
 
 
 @pytest.mark.timeout(180)

@@ -13,6 +13,9 @@ enum PortProbe {
         let socket = socket(family, Int32(SOCK_STREAM.rawValue) | Int32(SOCK_CLOEXEC.rawValue), 0)
         guard socket >= 0 else { return false }
         defer { close(socket) }
+        // The closed connections of a node that has just restarted must not make it change its port.
+        var one: Int32 = 1
+        setsockopt(socket, SOL_SOCKET, SO_REUSEADDR, &one, socklen_t(MemoryLayout<Int32>.size))
         // Both address structures store the port at the same offset, and zeros mean the wildcard
         // address.
         var address = sockaddr_in6()
