@@ -102,6 +102,9 @@ package struct ClusterRecovery: Sendable {
         let obstacle = try findObstacle(survivor, backups, isForced: request.force)
         var replacesKeys = request.compromised || suggestsReplacedKeys(backups)
         guard request.confirm else {
+            let options =
+                request.compromised
+                ? "--yes." : "--yes, and with either --compromised or --not-compromised."
             return ClusterRecoverResponse(
                 completeUntil: Int64(completeTime.milliseconds),
                 partitions: rows,
@@ -109,9 +112,7 @@ package struct ClusterRecovery: Sendable {
                     + "This was a dry run. Writes after \(utc(completeTime)) may be lost, "
                     + "and the other nodes will be removed permanently. "
                     + (replacesKeys ? Self.replacementNotice : Self.theftNotice)
-                    + (obstacle?.message
-                        ?? "To proceed, repeat the command with --yes, and with either "
-                        + "--compromised or --not-compromised.")
+                    + (obstacle?.message ?? "To proceed, repeat the command with \(options)")
             )
         }
         if let obstacle { throw obstacle }

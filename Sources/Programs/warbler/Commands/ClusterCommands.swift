@@ -364,7 +364,7 @@ struct ClusterRecover: ParsableCommand {
     var force = false
     @Flag(help: "Replace the server keys before serving clients. Use this if a node was stolen.")
     var compromised = false
-    @Flag(help: "Keep the server keys and the sessions, because no node was stolen.")
+    @Flag(help: "Confirm that no node was stolen.")
     var notCompromised = false
     @OptionGroup var node: NodeOptions
 
@@ -373,9 +373,13 @@ struct ClusterRecover: ParsableCommand {
             region == nil || !force && !compromised && !notCompromised,
             "--force, --compromised and --not-compromised cannot be used with --region."
         )
+        try require(
+            !(compromised && notCompromised),
+            "Specify only one of --compromised and --not-compromised."
+        )
         // The node may have missed the replacement of stolen keys, so there is no safe default.
         try require(
-            region != nil || !yes || compromised != notCompromised,
+            region != nil || !yes || compromised || notCompromised,
             "Add --compromised if a node was stolen, even if you have already replaced the keys. "
                 + "Otherwise, add --not-compromised."
         )
