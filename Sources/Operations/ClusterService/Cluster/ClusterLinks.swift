@@ -379,7 +379,9 @@ package final class ClusterLinks: Sendable {
 
     /// Returns the first free port, starting at the default port.
     static func freePort() -> UInt16 {
-        (defaultPort..<defaultPort + 100).first { PortProbe.isFree($0) } ?? defaultPort
+        (defaultPort..<defaultPort + 100).first {
+            PortProbe.problem(with: PortProbe.anyAddress, port: Int($0)) == nil
+        } ?? defaultPort
     }
 
     // MARK: Member list

@@ -2,6 +2,7 @@ import Configuration
 import Doctor
 import Glibc
 import KeyFiles
+import Platform
 import Primitives
 
 /// The operation that creates or updates a node's configuration, root key and data directory.
@@ -154,30 +155,14 @@ struct Installer {
             )
         }
         if installation.runningProcess == nil || current?.listen[0].port != listener.port {
-            problems.append(Self.bindProblem(listener.address, port: listener.port))
+            problems.append(
+                PortProbe.problem(with: listener.address, port: listener.port).map {
+                    "Cannot listen on \(listener.address) port \(listener.port): \($0). Choose "
+                        + "another address with --listen ADDRESS:PORT."
+                }
+            )
         }
         return problems
-    }
-
-    static func bindProblem(_ address: String, port: Int) -> String? {
-        var found: UnsafeMutablePointer<addrinfo>?
-        guard getaddrinfo(address, "\(port)", nil, &found) == 0, let found else {
-            return "Cannot resolve the listen address \(address)."
-        }
-        defer { freeaddrinfo(found) }
-        let descriptor = socket(found.pointee.ai_family, Int32(SOCK_STREAM.rawValue), 0)
-        defer { close(descriptor) }
-        var enabled: Int32 = 1
-        setsockopt(descriptor, SOL_SOCKET, SO_REUSEADDR, &enabled, 4)
-        if bind(descriptor, found.pointee.ai_addr, found.pointee.ai_addrlen) == 0 { return nil }
-        let reason =
-            switch errno {
-            case EADDRINUSE: "another process uses the port (`ss -ltnp` shows which)"
-            case EACCES: "only root can listen on a port below 1024"
-            case let code: String(cString: strerror(code))
-            }
-        return "Cannot listen on \(address) port \(port): \(reason). Choose "
-            + "another address with --listen ADDRESS:PORT."
     }
 
     /// The key and certificate files that the server reads.

@@ -1,6 +1,7 @@
 import ArgumentParser
 import Configuration
 import Glibc
+import Platform
 import Primitives
 
 /// The options of `warbler setup` that are saved in the configuration file.
@@ -216,7 +217,7 @@ struct ServerOptions: ParsableArguments {
         } else if acmeEmail != nil || tlsCert != nil && port == 443, installation.isSystemWide,
             base?.hasPrefix("https://") == true, current?.network.httpRedirectPort == nil,
             !IPAddress.isLoopback(host: host), !Certbot.hasOtherStandaloneCertificate,
-            Installer.bindProblem(host, port: 80) == nil
+            PortProbe.problem(with: host, port: 80) == nil
         {
             // Only a TLS option adds these settings, so that an upgrade can be rolled back.
             settings["network.http_redirect_port"] = "80"
