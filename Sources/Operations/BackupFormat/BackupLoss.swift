@@ -10,7 +10,8 @@ import RaftSnapshots
 package enum DamageTolerance: Sendable {
     /// Any missing or corrupt object is an error.
     case strict
-    /// Log entries and keys may be missing. The reader records them as a `BackupLoss`.
+    /// Log entries and keys may be missing, and a pinned base backup may replace a damaged one. The
+    /// reader records this as a `BackupLoss`.
     case dataLoss
 }
 
@@ -51,12 +52,15 @@ package struct BackupLoss: Sendable {
     var causes: [String] = []
     var gaps: [Gap] = []
     var keys: Keys?
+    /// Whether a base backup with a stolen signature replaces a damaged one.
+    var usesStolenBase = false
 
-    package var isEmpty: Bool { gaps.isEmpty && keys == nil }
+    package var isEmpty: Bool { !affects(nil) }
 
     /// Returns whether a restore lacks data that existed at `time`, or any data if `time` is nil.
     package func affects(_ time: WallTime?) -> Bool {
-        keys != nil || gaps.contains { $0.start.wallTime <= time ?? .distantFuture }
+        keys != nil || usesStolenBase
+            || gaps.contains { $0.start.wallTime <= time ?? .distantFuture }
     }
 
     var partitions: Set<PartitionID> { Set(gaps.flatMap(\.counts.keys)) }
@@ -92,6 +96,12 @@ package struct BackupLoss: Sendable {
     /// A description of the loss for the administrator, with one paragraph per element.
     package var paragraphs: [String] {
         var lines = causes.prefix(Self.listedMax).map { "Damaged: \($0)" }
+        if usesStolenBase {
+            lines.append(
+                "An older base backup is used, which is signed with stolen keys. The thief may "
+                    + "have forged it, and may have damaged the newer one for that purpose."
+            )
+        }
         for gap in gaps.prefix(Self.listedMax) {
             let count = gap.counts.values.reduce(0, +)
             let end = gap.end.map { readableUTC($0.wallTime) } ?? "the end of the backup"

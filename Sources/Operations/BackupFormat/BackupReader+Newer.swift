@@ -13,13 +13,6 @@ extension BackupReader {
     private static let smallObjectBytes: Int64 = 1 << 20
     private static let largeTransfersMax = 4
 
-    /// Returns whether `signer` has signed any manifest of the target. Pins do not count.
-    package func isSigned(by signer: BackupSigner.PublicKey?) throws -> Bool {
-        do {
-            return try target.newestManifest(signedBy: signer.map { BackupTrust([$0]) }) != nil
-        } catch ArchiveError.corrupt { return false }
-    }
-
     /// Returns the names of signed files that were written after the manifest.
     package func newerFiles() throws -> [String] {
         // Each writer begins with `erased-keys` and a key set. Only its manifests contain its ID.

@@ -49,6 +49,8 @@ package struct BackupReader: RestoreSource {
     package private(set) var revivedIDs: Set<UInt64> = []
     let tolerance: DamageTolerance
     private let damagedBases: Set<BackupObject>
+    /// Whether an older base backup is read because the best one is damaged.
+    private var isFallback = false
     /// The data that was passed. It is valid only after all items have been read.
     package internal(set) var loss = BackupLoss()
     /// The keys that replace the key objects if any of these is damaged.
@@ -95,12 +97,9 @@ package struct BackupReader: RestoreSource {
         {
             throw ArchiveError.wrongKey(wanted: last.recipient.description)
         }
-        var accepted = credentials
-        // A pinned base backup may be a forgery, so deleting its successor must not bring it back.
-        if try plan.baseIndex != BackupReadPlan(last, at: clock, before: keysTime).baseIndex {
-            accepted.signer?.pins = []
-        }
-        self.init(target, with: accepted, plan, of: last, at: clock, tolerance, damaged)
+        self.init(target, with: credentials, plan, of: last, at: clock, tolerance, damaged)
+        isFallback =
+            try plan.baseIndex != BackupReadPlan(last, at: clock, before: keysTime).baseIndex
         if let manifestError {
             loss.causes.append(manifestError)
             loss.gaps.append(.init(counts: last.ends.mapValues { _ in 0 }, start: last.latestClock))
@@ -181,6 +180,8 @@ package struct BackupReader: RestoreSource {
 
     /// Whether this history was ended by a restore, so that nothing follows its last entry.
     package var isSuperseded: Bool { plan.isSuperseded }
+
+    package var hasStolenSignature: Bool { credentials.signer?.hasUsedPin == true }
 
     package var partitionsWithGaps: Set<PartitionID> {
         plan.partitionsWithGaps.union(loss.partitions)
@@ -264,6 +265,13 @@ package struct BackupReader: RestoreSource {
             guard isReadingLaterHistory else { return }
             let counts = newest.ends.mapValues { _ in UInt64(0) }
             return loss.gaps.append(.init(counts: counts, start: completeUntil))
+        }
+        // A pinned file may be a forgery, which a thief brings back by deleting its successor.
+        if isFallback, hasStolenSignature {
+            guard tolerance == .dataLoss else {
+                throw ArchiveError.corrupt("the older base backup is signed with stolen keys")
+            }
+            loss.usesStolenBase = true
         }
         if position < objects.count { prefetched = openInBackground(position) }
         frames = contents.frames.reversed()

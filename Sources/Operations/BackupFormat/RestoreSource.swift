@@ -29,6 +29,9 @@ package protocol RestoreSource: ~Copyable {
     /// The partitions of which log entries are missing, so that sign-outs may have been lost. It is
     /// valid only after all items have been read.
     var partitionsWithGaps: Set<PartitionID> { get }
+    /// Whether the recovery file has accepted any file only by its pin, so that a thief may have
+    /// forged that file. It is valid only after all items have been read.
+    var hasStolenSignature: Bool { get }
     /// The changes of uploaded files after the restore point that stay in effect. They are valid
     /// only after all items have been read.
     var laterFileChanges: [PartitionID: [Fact]] { get }

@@ -21,6 +21,9 @@ package struct SnapshotReader: ~Copyable, RestoreSource {
 
     package var isSnapshotFile: Bool { true }
 
+    /// Pins cover only the files of backup targets.
+    package var hasStolenSignature: Bool { false }
+
     package var progress: Double { Double(archive.position) / Double(max(archive.count, 1)) }
 
     package var bytesRead: Int { archive.position }

@@ -7,11 +7,11 @@ import time
 import pytest
 
 from harness.backup_thief import BackupThief
-from harness.backups import FAST_RETRY, backup_status, restore, wait_for_backup
+from harness.backups import FAST_RETRY, backup_status, block_next_base_backup, restore, wait_for_backup
 from harness.cluster import Cluster
 from harness.defaults import FEW
 from harness.eventually import eventually
-from harness.matrix import Client
+from harness.matrix import Client, Refused
 from harness.messages import read_messages
 from harness.node import binary
 from harness.wire import Transport
@@ -22,9 +22,9 @@ def _verify(key, target):
     return subprocess.run(command, capture_output=True, text=True)
 
 
-def _restored(context, name, key, place, moment=None, has_stolen_signature=False):
+def _restored(context, name, key, place, moment=None, has_stolen_signature=False, **options):
     node = context.node(name, settings=FEW)
-    result = restore(node, key, place, moment)
+    result = restore(node, key, place, moment, **options)
     assert result.returncode == 0, result.stderr
     assert ("the thief may have forged it" in result.stderr) == has_stolen_signature, result.stderr
     return node.start()
@@ -76,18 +76,12 @@ def test_timelines_with_different_generations_share_a_target(context):
     # The replacement is generation 1, and must supersede generations 1 and 2 of the first timeline.
     second.cli("keys", "rotate", "--cluster", "--compromised", "--yes", *option)
     second.stop()
-    third = _restored(context, "third", key, target, time.strftime("%Y-%m-%d %H:%M:%S", time.gmtime(end)))
+    moment = time.strftime("%Y-%m-%d %H:%M:%S", time.gmtime(end))
+    third = _restored(context, "third", key, target, moment, has_stolen_signature=True)
     fresh = third.root / "recovery"
     third.cli("snapshot", "export", str(third.root / "snapshot"), "--recovery-file", str(fresh))
-    assert fresh.read_text().count("\nstolen ") == 3
-
-
-def _block_next_base_backup(target):
-    """Creates a directory where the writer needs a file, and returns it."""
-    (first_base,) = target.glob("base/*")
-    obstacle = first_base.with_name(f"{2:016}{first_base.name[16:]}.part")
-    obstacle.mkdir()
-    return obstacle
+    # The restore has read pinned files, so it has replaced that generation too.
+    assert fresh.read_text().count("\nstolen ") == 4
 
 
 @pytest.mark.timeout(300)
@@ -99,7 +93,7 @@ def test_backup_advances_while_the_base_backup_after_a_theft_is_incomplete(conte
     room = anna.create_room()
     node.cli("backup", "start", str(target), "--recovery-file", str(key))
     wait_for_backup(node)
-    obstacle, old_key = _block_next_base_backup(target), shutil.copy(key, context.scratch / "old-recovery")
+    obstacle, old_key = block_next_base_backup(target), shutil.copy(key, context.scratch / "old-recovery")
 
     # The second theft happens before the recovery file is reissued.
     for theft in ("first", "second"):
@@ -113,7 +107,10 @@ def test_backup_advances_while_the_base_backup_after_a_theft_is_incomplete(conte
         )  # fmt: skip
         assert status["new_base_bytes"] == 0 and not status["healthy"]
         new = _restored(context, theft, old_key, target, has_stolen_signature=True)
-        assert read_messages(anna.clone(new.port), room) == messages
+        # The thief can forge this source with a session of its own.
+        with pytest.raises(Refused, match="M_UNKNOWN_TOKEN"):
+            anna.clone(new.port).sync()
+        assert read_messages(Client.login(new.port, anna.user), room) == messages
         new.stop()
 
     obstacle.rmdir()
@@ -132,7 +129,7 @@ def test_restore_warns_if_a_thief_has_put_back_a_pinned_manifest_from_after_the_
     key, target = context.scratch / "recovery", context.scratch / "target"
     node.cli("backup", "start", str(target), "--recovery-file", str(key))
     wait_for_backup(node)
-    obstacle = _block_next_base_backup(target)
+    obstacle = block_next_base_backup(target)
     node.cli("keys", "rotate", "--cluster", "--compromised", "--yes", timeout=120)
     rotated = time.time() * 1_000
     eventually(lambda: backup_status(node)["targets"][0].get("restorable_until", 0) > rotated, "the backup advances", 60)
@@ -143,6 +140,33 @@ def test_restore_warns_if_a_thief_has_put_back_a_pinned_manifest_from_after_the_
     _restored(context, "new", key, copy, has_stolen_signature=True)
 
 
+@pytest.mark.timeout(120)
+def test_base_backup_from_before_a_theft_replaces_a_damaged_one_only_with_consent(context):
+    node = context.node(settings=FAST_RETRY).start()
+    key, target = context.scratch / "recovery", context.scratch / "target"
+    room = Client.register(node.port, "anna").create_room()
+    node.cli("backup", "start", str(target), "--recovery-file", str(key))
+    wait_for_backup(node)
+    earlier = set(target.glob("base/*"))
+    node.cli("keys", "rotate", "--cluster", "--compromised", "--yes", "--recovery-file", str(key), timeout=120)
+    anna = Client.login(node.port, "anna")
+    anna.send(room, "later", "after the theft")
+    messages = read_messages(anna, room)
+    wait_for_backup(node)
+    node.stop()
+    for path in set(target.glob("base/*")) - earlier:
+        path.unlink()
+
+    refused = restore(context.node("refusing", settings=FEW), key, target)
+    assert refused.returncode != 0 and "thief may have forged it" in refused.stderr, refused.stderr
+    dry_run = restore(context.node("dry-run", settings=FEW), key, target, accept_loss=True, options=["--dry-run"])
+    assert dry_run.returncode == 0 and "replaces the server keys" in dry_run.stderr, dry_run.stderr
+    new = _restored(context, "new", key, target, has_stolen_signature=True, accept_loss=True)
+    with pytest.raises(Refused, match="M_UNKNOWN_TOKEN"):
+        anna.clone(new.port).sync()
+    assert read_messages(Client.login(new.port, "anna"), room) == messages
+
+
 @pytest.mark.timeout(240)
 def test_target_that_a_thief_stalls_is_reported_and_not_pinned(context):
     node = context.node(settings=FAST_RETRY).start()
@@ -150,7 +174,7 @@ def test_target_that_a_thief_stalls_is_reported_and_not_pinned(context):
     option = ["--recovery-file", str(key)]
     node.cli("backup", "start", str(target), *option)
     wait_for_backup(node)
-    obstacle = _block_next_base_backup(target)
+    obstacle = block_next_base_backup(target)
     result = node.cli("keys", "rotate", "--cluster", "--compromised", "--yes", *option, check=False, timeout=120)
     assert result.returncode == 2 and "waiting for base backup" in result.stderr, result.stderr
     assert "\npin " not in key.read_text() and _verify(key, target).returncode == 2
@@ -226,7 +250,8 @@ def test_thief_can_neither_read_nor_forge_later_backups(context):
         ("from-snapshot", (old_key, snapshot), earlier),
         ("from-stopped", (key, stopped), earlier),
     ]:
-        new = _restored(context, name, *source)
+        # No log has been truncated, so the new base backup also covers the earlier time.
+        new = _restored(context, name, *source, has_stolen_signature=name.startswith("from-"))
         assert read_messages(Client.login(new.port, anna.user), room) == messages, name
         fresh = new.root / "recovery"
         new.cli("snapshot", "export", str(new.root / "snapshot"), "--recovery-file", str(fresh))

@@ -46,6 +46,14 @@ def wait_for_backup(node):
     )["targets"][0]  # fmt: skip
 
 
+def block_next_base_backup(target):
+    """Creates a directory where the writer needs a file, and returns it."""
+    (first_base,) = target.glob("base/*")
+    obstacle = first_base.with_name(f"{2:016}{first_base.name[16:]}.part")
+    obstacle.mkdir()
+    return obstacle
+
+
 def key_copies(file):
     """Returns the paths of both copies of a key object."""
     number, term = file.name.split("-")

@@ -62,30 +62,41 @@ final class ForgedBackupTests {
         )
     }
 
+    /// Reads the target with a reissued recovery file.
     private func restore(
-        with credentials: ArchiveCredentials,
+        isActive: Bool = true,
         at time: WallTime? = nil,
+        tolerating tolerance: DamageTolerance = .strict,
         avoiding damaged: [BackupObject] = []
-    ) throws {
-        var reader = try BackupReader(target, with: credentials, at: time, avoiding: Set(damaged))
+    ) throws -> BackupReader {
+        var reader = try BackupReader(
+            target,
+            with: reissued(isActive: isActive),
+            at: time,
+            tolerating: tolerance,
+            avoiding: Set(damaged)
+        )
         while try reader.next() != nil {}
+        return reader
     }
 
     @Test("A stalled target is pinned only after its backup has been stopped")
     func stalled() throws {
         #expect(throws: ArchiveError.self) { try self.reissued(isActive: true) }
-        try restore(with: reissued(isActive: false))
+        #expect(try restore(isActive: false).hasStolenSignature)
     }
 
-    @Test("A pinned base backup restores its own time, but never replaces a later base backup")
+    @Test("A pinned base backup restores its own time, but replaces a later one only as a loss")
     func fallback() throws {
         try addBase(at: 5_000, by: current)
-        let (credentials, deleted) = (try reissued(isActive: true), manifest.bases[1].chain.objects)
-        try restore(with: credentials)
-        try restore(with: credentials, at: 2_000, avoiding: deleted)
-        #expect(throws: DamagedObject.self) {
-            try self.restore(with: credentials, avoiding: deleted)
-        }
+        let deleted = manifest.bases[1].chain.objects
+        let newest = try restore()
+        #expect(!newest.hasStolenSignature)
+        let earlier = try restore(at: 2_000, avoiding: deleted)
+        #expect(earlier.hasStolenSignature && earlier.loss.isEmpty)
+        #expect(throws: ArchiveError.self) { try self.restore(avoiding: deleted) }
+        let accepted = try restore(tolerating: .dataLoss, avoiding: deleted)
+        #expect(accepted.hasStolenSignature && !accepted.loss.isEmpty)
     }
 
     @Test("A forged timeline does not cover the times after its manifest was taken over")

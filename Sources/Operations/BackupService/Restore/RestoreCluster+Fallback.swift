@@ -164,8 +164,7 @@ extension RestoreCluster {
         _ sources: FileSources?
     ) throws -> JSONValue {
         let newer = options.asOf == nil ? try reader.newerFiles() : []
-        let isPinned = try !recovery.pins.isEmpty && !reader.isSigned(by: recovery.signer)
-        let result = try restore(&reader, with: recovery, isPinned: isPinned, fileSources: sources)
+        let result = try restore(&reader, with: recovery, fileSources: sources)
         if !newer.isEmpty {
             writeError(
                 """

@@ -9,6 +9,13 @@ import Primitives
 
 /// The administrator's choices among the later changes, and the dry run that shows their effect.
 extension RestoreCluster {
+    static let stolenKeysWarning = """
+        Warning: this source is signed with stolen keys, so the thief may have forged it. The \
+        restore replaces the server keys, so all users must sign in again. Review the accounts, \
+        roles and integrations before users connect, and run `warbler backup reissue` before you \
+        start backups again. See `warbler guide RespondToStolenNode`.
+        """
+
     /// Returns the calculation of the later changes that the options select.
     func makeChanges() throws -> RestoredChanges {
         var changes = RestoredChanges(drawnBy: Entropy.bytes)
@@ -28,15 +35,18 @@ extension RestoreCluster {
     /// Reads the source as a restore does, but writes nothing.
     func dryRun<Source: RestoreSource & ~Copyable>(
         _ reader: inout Source,
-        until end: HybridTimestamp
+        until end: HybridTimestamp,
+        serverKeys: RestoredServerKeys
     ) throws -> JSONValue {
         let secret = SecretKey(drawnBy: Entropy.bytes)
         let key = WrapKey(epoch: WrapEpoch(1, of: secret), key: secret)
         var writer = RestoredLogs(reader.manifest, until: end, in: nil, under: key)
         writer.changes = try makeChanges()
+        writer.serverKeys = serverKeys
         var later = try reader.laterHistory()
         try writer.copy(from: &reader, and: &later) { _, _ in }
         _ = try writer.finish()
+        if writer.serverKeys.areStolen, options.asOf == nil { writeError(Self.stolenKeysWarning) }
         if let problem = reader.readError {
             writeError("Warning: the list of later changes is incomplete: \(problem)")
         }
@@ -53,7 +63,7 @@ extension RestoreCluster {
 extension RestoredLogs {
     /// Prints the later changes, and throws if the administrator has selected some that do not exist.
     func reportLaterChanges() throws {
-        if partitionsWithGaps.contains(.control) {
+        if agreed == nil, partitionsWithGaps.contains(.control) {
             writeError(
                 "Warning: the backup lacks entries of the control partition, so any integrations "
                     + "are paused, and closed erasure requests may be open again. Review them "

@@ -185,11 +185,9 @@ package struct RestoreCluster {
         return min(end, latest)
     }
 
-    /// - Parameter isPinned: Whether only a pin of the recovery file makes the newest manifest valid.
     func restore<Source: RestoreSource & ~Copyable>(
         _ reader: inout Source,
         with recovery: RecoveryFile,
-        isPinned: Bool = false,
         fileSources: FileSources? = nil
     ) throws -> JSONValue {
         let directory = configuration.data.directory
@@ -208,7 +206,8 @@ package struct RestoreCluster {
                     + "options as the original server."
             )
         }
-        if options.dryRun { return try dryRun(&reader, until: end) }
+        let serverKeys = RestoredServerKeys(signer: recovery.signer, stolen: recovery.stolen)
+        if options.dryRun { return try dryRun(&reader, until: end, serverKeys: serverKeys) }
         let known = root.withLock { $0 }
         try claimDirectory()
         try TextFile.write("This directory contains an incomplete restore.\n", to: note)
@@ -222,7 +221,7 @@ package struct RestoreCluster {
                 mode: mode,
                 root: key,
                 changes: try makeChanges(),
-                stolenSigners: recovery.stolen
+                serverKeys: serverKeys
             )
             restored.fileSources = fileSources
             restored.newStore = try openMediaStore(with: recovery)
@@ -270,20 +269,7 @@ package struct RestoreCluster {
                 """
             )
         } else if written.serverKeys.areStolen {
-            writeError(
-                """
-                Warning: the server keys in this source were stolen, so the restore has replaced \
-                them. Run `warbler backup reissue` before you start backups again.
-                """
-            )
-        } else if isPinned || recovery.signer.map(written.serverKeys.isCompromised) == true {
-            writeError(
-                """
-                Warning: this source is signed with stolen keys, so the thief may have forged it. \
-                Review the accounts, roles and integrations before users connect. See `warbler \
-                guide RespondToStolenNode`.
-                """
-            )
+            writeError(Self.stolenKeysWarning)
         }
         if written.pausesExpiry {
             writeError(

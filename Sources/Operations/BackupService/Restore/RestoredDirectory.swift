@@ -22,8 +22,8 @@ struct RestoredDirectory {
     let root: RootKey
     /// The calculation of the later changes, with the administrator's choices.
     var changes = RestoredChanges(drawnBy: Entropy.bytes)
-    /// The backup signers of the server keys that a thief has.
-    var stolenSigners: Set<BackupSigner.PublicKey> = []
+    /// What the recovery file says about the server keys.
+    var serverKeys = RestoredServerKeys()
     /// The targets from which the running node downloads the uploaded files, or nil to copy the
     /// files now.
     var fileSources: FileSources?
@@ -91,7 +91,7 @@ struct RestoredDirectory {
         var writer = RestoredLogs(manifest, until: end, in: files.log, under: ring.currentWrapKey)
         defer { writer.abandon() }
         writer.changes = changes
-        writer.serverKeys.stolenSigners = stolenSigners
+        writer.serverKeys = serverKeys
         let bucket = try newStore?.claim(after: manifest)
         var media = try RestoredMedia(
             directory,

@@ -50,8 +50,8 @@ extension RestoredLogs {
         audit.problem = later == nil ? reader.auditError : later?.auditError
         laterFacts = reader.laterFileChanges
         try reportLaterChanges()
+        serverKeys.mayBeForged = reader.hasStolenSignature || changes.confirmations != nil
         guard let confirmations = changes.confirmations else { return }
-        serverKeys.areStolen = true
         try applyUntrustedChanges(of: reader, confirming: confirmations)
     }
 

@@ -7,15 +7,29 @@ import MultiRaft
 ///
 /// A restore uses the newest keys of its source at every restore point. A snapshot, or a target that
 /// was stopped or rolled back, can still predate the rotation. Only the recovery file shows that.
+/// A thief who can sign the source can also put any keys into it.
 struct RestoredServerKeys {
-    var stolenSigners: Set<BackupSigner.PublicKey> = []
-    /// Whether the source trusts a generation that a thief has.
-    var areStolen = false
-    /// The signers of the first generation and of each one that followed a compromise.
-    private var anchors: [BackupSigner.PublicKey] = []
+    /// Whether a thief can have written a part of the source, whatever its keys show.
+    var mayBeForged = false
+    /// The signer that the recovery file trusts.
+    private let signer: BackupSigner.PublicKey?
+    /// The signers that a thief has, according to the recovery file or the source.
+    private var stolen: Set<BackupSigner.PublicKey>
+    /// The signer of the oldest generation that the source trusts.
+    private var anchor: BackupSigner.PublicKey?
     private var lastGeneration: UInt32 = 0
     /// The secret of the newest generation.
     private var newestSecret: SecretKey?
+
+    init(signer: BackupSigner.PublicKey? = nil, stolen: Set<BackupSigner.PublicKey> = []) {
+        self.signer = signer
+        self.stolen = stolen
+    }
+
+    /// Whether a thief may have the keys of the source, so that the restore must replace them.
+    var areStolen: Bool {
+        mayBeForged || !stolen.isDisjoint(with: [signer, anchor].compactMap { $0 })
+    }
 
     /// Returns backup keys that encrypt credentials for the restored node.
     func backupKeys() throws -> BackupKeys {
@@ -34,15 +48,9 @@ struct RestoredServerKeys {
         }
         // A thief who has any trusted generation also has the oldest one.
         if key.id == ServerSecret.tokenMAC.rawValue || live.kind == .serverAfterCompromise {
-            let anchor = try BackupSigner(live.secret).publicKey
-            anchors.append(anchor)
-            areStolen = stolenSigners.contains(anchor)
+            if let anchor { stolen.insert(anchor) }
+            anchor = try BackupSigner(live.secret).publicKey
         }
-    }
-
-    /// Returns whether the keys of the source show that a thief has `signer`.
-    func isCompromised(_ signer: BackupSigner.PublicKey) -> Bool {
-        anchors.dropLast().contains(signer)
     }
 
     /// Returns a new generation that marks all others as compromised.
