@@ -73,6 +73,19 @@ package struct BackupKeys: Sendable {
         }
     }
 
+    /// Returns whether the writer of a target has a newer generation that these keys have endorsed.
+    /// Each writer signs `erased-keys` with its own key, even if a stolen key signs its manifests.
+    package func lacksGeneration(ofWriterOf target: BackupTarget) throws -> Bool {
+        guard let file = try target.storage.read(BackupTarget.erasedKeysName) else { return false }
+        let (message, signature) = BackupSigner.split(file)
+        // A damaged file is no evidence.
+        guard anySigner.isSignature(signature, of: message) else { return false }
+        let unendorsed = Array(signature.prefix(BackupSigner.signatureCount))
+        return try !secrets.contains {
+            try BackupSigner($0).publicKey.isSignature(unendorsed, of: message)
+        }
+    }
+
     /// The signers of a backup that still needs a base backup with a stolen signature. Only the
     /// recovery file from before the theft accepts that base backup, so it must accept the rest too.
     package struct Interim: Sendable {

@@ -10,7 +10,7 @@ import pytest
 
 from harness import content_encryption, file_encryption
 from harness.audit_log import audit, line
-from harness.backups import restore, wait_for_backup
+from harness.backups import backup_status, block_next_base_backup, restore, wait_for_backup
 from harness.cluster import Cluster, has_lost_one_of_three
 from harness.cluster_chat import check_everywhere, start_chat
 from harness.defaults import FEW
@@ -18,6 +18,7 @@ from harness.eventually import eventually
 from harness.history import History, check_room, page_to_start
 from harness.matrix import Client, Refused
 from harness.messages import read_messages
+from harness.regions import RegionalCluster
 from harness.remote_cli import PUBLIC
 from harness.thief import Thief
 
@@ -103,19 +104,26 @@ def test_compromised_removal_completes_for_a_node_that_was_removed_and_replaced(
 
 
 @pytest.mark.timeout(300)
-@pytest.mark.parametrize("has_backup", [False, True])
-def test_quorum_loss_recovery_does_not_trust_keys_whose_replacement_the_survivor_missed(context, has_backup):
+@pytest.mark.parametrize("backup", ["none", "with the new keys", "without a new base backup"])
+def test_quorum_loss_recovery_does_not_trust_keys_whose_replacement_the_survivor_missed(context, backup):
     cluster = Cluster(context, 3, {**FEW, "server": PUBLIC, "limits": None})
     node, survivor, other = cluster.nodes.values()
     anna = Client.register(survivor.port, "anna")
-    recovery = ["--recovery-file", str(context.scratch / "recovery")] if has_backup else []
+    has_backup, target = backup != "none", context.scratch / "backup"
+    recovery = ["--recovery-file", str(context.scratch / "recovery")]
     if has_backup:
-        node.cli("backup", "start", str(context.scratch / "backup"), *recovery)
+        node.cli("backup", "start", str(target), *recovery)
         wait_for_backup(survivor)
     survivor.stop()
     cluster.wait_until(lambda status: has_lost_one_of_three(status) and status["quorum"] == "yes", node)
     anna.clone(node.port).sync()
-    node.cli("keys", "rotate", "--cluster", "--compromised", "--yes", *recovery, timeout=120)
+    if backup == "without a new base backup":
+        block_next_base_backup(target)
+    options = recovery if backup == "with the new keys" else []
+    node.cli("keys", "rotate", "--cluster", "--compromised", "--yes", *options, timeout=120)
+    if has_backup:
+        rotated = time.time() * 1_000
+        eventually(lambda: backup_status(node)["targets"][0].get("restorable_until", 0) > rotated, "the backup advances", 60)
     node.kill()
     other.kill()
     survivor.launch()
@@ -129,6 +137,36 @@ def test_quorum_loss_recovery_does_not_trust_keys_whose_replacement_the_survivor
     answer = ["--not-compromised", "--force"] if has_backup else ["--compromised"]
     survivor.cli("cluster", "recover", "--yes", *answer, timeout=120)
     assert _keys(survivor)["compromised_generations"] == 1
+    with anna.clone() as client, pytest.raises(Refused, match="M_UNKNOWN_TOKEN"):
+        client.sync()
+    Client.login(survivor.port, anna.user).create_room()
+
+
+@pytest.mark.timeout(300)
+@pytest.mark.parametrize("has_regions", [False, True])
+def test_forced_recovery_ends_a_session_whose_revocation_the_survivor_missed(context, has_regions):
+    if has_regions:
+        cluster = RegionalCluster(context, {"eu": 3}, 0, FEW)
+        cluster.set_policy("eu", "zone")
+    else:
+        cluster = Cluster(context, 3, FEW)
+    node, survivor, other = cluster.nodes.values()
+    anna = Client.register(survivor.port, "anna")
+    node.cli("backup", "start", str(context.scratch / "backup"), "--recovery-file", str(context.scratch / "recovery"))
+    survivor.stop()
+    cluster.wait_until(lambda status: has_lost_one_of_three(status) and status["quorum"] == "yes", node)
+    node.cli("user", "logout", "anna")
+    wait_for_backup(node)
+    node.kill()
+    other.kill()
+    survivor.launch()
+    cluster.wait_until(lambda status: status["quorum"] != "yes", survivor)
+
+    # A damaged file is no evidence of a theft.
+    (context.scratch / "backup" / "erased-keys").write_bytes(b"")
+    done = survivor.cli("cluster", "recover", "--yes", "--not-compromised", "--force", timeout=120)
+    assert "repeat the locks" in done.stdout + done.stderr
+    assert _keys(survivor)["compromised_generations"] == 0
     with anna.clone() as client, pytest.raises(Refused, match="M_UNKNOWN_TOKEN"):
         client.sync()
     Client.login(survivor.port, anna.user).create_room()

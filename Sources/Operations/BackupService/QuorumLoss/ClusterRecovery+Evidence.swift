@@ -18,8 +18,13 @@ extension ClusterRecovery {
     /// The age up to which a manifest shows that its writer is running, in milliseconds.
     private static var recentMilliseconds: UInt64 { 60_000 }
 
-    /// A target and its newest manifest, which is nil if this node cannot verify it.
-    typealias Backup = (target: String, manifest: BackupManifest?)
+    /// The backup targets that could be read.
+    struct Backups {
+        /// The newest manifest of each target that this node can verify.
+        var manifests: [String: BackupManifest] = [:]
+        /// A target that is signed with server keys that this node lacks.
+        var unverified: String?
+    }
 
     /// Returns why the unreachable nodes seem to be running, or nil if there is no evidence.
     ///
@@ -27,7 +32,7 @@ extension ClusterRecovery {
     /// node's copy of that partition. A region that lost its own voters long ago causes no alarm.
     func evidenceOfRunningNodes(
         _ survivor: QuorumLossRecoverySource,
-        _ backups: [Backup]
+        _ backups: Backups
     ) throws -> String? {
         if let alarm = view.splitBrain.alarm { return alarm }
         if let voter = try voterBehindBrokenLink() {
@@ -35,14 +40,15 @@ extension ClusterRecovery {
                 + "The voter is running behind a network partition, and a recovery would create a "
                 + "second cluster."
         }
+        if let target = backups.unverified {
+            return "This node cannot verify the newest files of the backup \(target). The other "
+                + "nodes have probably rotated the server keys after this node lost contact, and may "
+                + "still be running. The reason can be a theft, so the recovery would replace the "
+                + "keys too."
+        }
         let contact = (survivor.completeUntil[.control] ?? .zero).wallTime
         let threshold = contact.adding(milliseconds: Self.contactMarginMilliseconds)
-        for (target, manifest) in backups {
-            guard let manifest else {
-                return "This node cannot verify the newest manifest of the backup \(target). The "
-                    + "other nodes have probably replaced stolen server keys after this node lost "
-                    + "contact, so the recovery would replace the keys too, and end all sessions."
-            }
+        for (target, manifest) in backups.manifests {
             guard manifest.latestClock.wallTime > threshold else { continue }
             // A node that has restarted knows only roughly when it lost contact.
             let isRecent =
@@ -66,15 +72,15 @@ extension ClusterRecovery {
         return unreached.first { node in status.groups.contains { $0.voters.contains(node) } }
     }
 
-    /// Returns the newest manifest of each backup target that can be read in time.
-    func readBackups() -> [Backup] {
+    /// Reads the backup targets that respond in time.
+    func readBackups() -> Backups {
         let node = view.node
         // The credentials of the targets are encrypted with a server key.
         guard case .found = node.key(ServerSecret.tokenMAC.rawValue),
             let plans = try? node.storedView().reader(.control).backupPlans()
-        else { return [] }
+        else { return Backups() }
         let source = SnapshotSource(node: node, directory: files.directory)
-        let found = Shared<[Backup]>([])
+        let found = Shared(Backups())
         let reads = DispatchGroup()
         for (target, plan) in plans {
             DispatchQueue(label: "backup-check").async(group: reads) {
@@ -86,9 +92,12 @@ extension ClusterRecovery {
                         signedBy: keys.anySigner,
                         isStrict: true
                     )
-                    if let manifest { found.withLock { $0.append((target, manifest)) } }
+                    found.withLock { $0.manifests[target] = manifest }
+                    if try keys.lacksGeneration(ofWriterOf: place) {
+                        found.withLock { $0.unverified = target }
+                    }
                 } catch ArchiveError.corrupt {
-                    found.withLock { $0.append((target, nil)) }
+                    found.withLock { $0.unverified = target }
                 } catch {
                     // A target that cannot be read is no evidence.
                 }

@@ -35,6 +35,12 @@ package struct ClusterRecovery: Sendable {
     private static let lock = Mutex(())
     private static let replacementNotice =
         "The server keys will be replaced, which ends all sessions. "
+    private static let replacedNotice =
+        "The server keys were replaced, and all sessions have ended. Continue with "
+        + "`warbler guide RespondToStolenNode`."
+    private static let lossNotice =
+        "Before users connect, repeat the locks and other revocations that this node has missed. "
+        + "See \"After a forced recovery\" in `warbler guide RecoverFromQuorumLoss`."
     private static let theftNotice =
         "If a node was stolen, use --compromised, even if you have already replaced the keys. "
 
@@ -70,10 +76,7 @@ package struct ClusterRecovery: Sendable {
                     by: view.links,
                     keys: &keys
                 )
-                survivor.partitionsWithGaps = partitionsOfLostRegions(
-                    status,
-                    isForced: request.force
-                )
+                survivor.partitionsWithGaps = outdatedPartitions(status, isForced: request.force)
                 return try run(&survivor, request, status.groups, progress)
             }
             if let result {
@@ -156,34 +159,30 @@ package struct ClusterRecovery: Sendable {
         }
         isComplete = true
         try files.auditSpool.move(to: seal) { try RecoveredDirectory.commit(in: directory) }
+        let steps =
+            (request.force ? [Self.lossNotice] : []) + (replacesKeys ? [Self.replacedNotice] : [])
         return ClusterRecoverResponse(
             completeUntil: Int64(completeTime.milliseconds),
-            nextStep: replacesKeys
-                ? "The server keys were replaced, and all sessions have ended. Continue with "
-                    + "`warbler guide RespondToStolenNode`." : nil,
+            nextStep: steps.isEmpty ? nil : steps.joined(separator: " "),
             entries: Int64(written.records),
             corruptEntries: Int64(survivor.lost)
         )
     }
 
     /// Returns whether the other nodes may have replaced stolen keys after this node lost contact.
-    private func suggestsReplacedKeys(_ backups: [Backup]) -> Bool {
-        node.featureLevel >= .integrations && backups.contains { $0.manifest == nil }
+    private func suggestsReplacedKeys(_ backups: Backups) -> Bool {
+        node.featureLevel >= .integrations && backups.unverified != nil
     }
 
-    /// Returns the data partitions that a lost region may have changed for a long time while it was
-    /// cut off. The home region, and voters in several regions, count only if the evidence of such
-    /// a cut is ignored.
-    private func partitionsOfLostRegions(
-        _ status: ClusterStatus,
-        isForced: Bool
-    ) -> Set<PartitionID> {
+    /// Returns the partitions that the lost nodes may have changed for a long time while they were
+    /// cut off. Those of a lost region other than the home region always count. The others count
+    /// only if the evidence of such a cut is ignored.
+    private func outdatedPartitions(_ status: ClusterStatus, isForced: Bool) -> Set<PartitionID> {
+        if isForced { return Set(node.map.all).union([.control]) }
         let topology = node.topology
         return Set(node.map.all).filter { partition in
-            if topology.goal(of: partition) == .region { return isForced }
-            guard topology.goal(of: partition) == .zone,
-                let region = topology.region(of: partition),
-                isForced || !topology.followsControl(partition)
+            guard topology.goal(of: partition) == .zone, !topology.followsControl(partition),
+                let region = topology.region(of: partition)
             else { return false }
             return !topology.members(in: region).contains { status.isUp($0.id) }
         }
@@ -220,7 +219,7 @@ package struct ClusterRecovery: Sendable {
     /// can proceed.
     private func findObstacle(
         _ survivor: QuorumLossRecoverySource,
-        _ backups: [Backup],
+        _ backups: Backups,
         isForced: Bool
     ) throws -> AdminFailure? {
         let status = try view.clusterStatus()
@@ -242,8 +241,8 @@ package struct ClusterRecovery: Sendable {
         }
         return AdminFailure(
             .clusterSplit,
-            evidence + " If you are sure that the other nodes are switched off, and "
-                + "you accept the loss of their newer data, add --force."
+            evidence + " If you are sure that the other nodes are switched off, and you accept "
+                + "the loss of their newer data, add --force, which also signs out all users."
         )
     }
 

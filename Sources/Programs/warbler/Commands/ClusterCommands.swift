@@ -360,7 +360,7 @@ struct ClusterRecover: ParsableCommand {
     )
     var region: String?
     @Flag(help: "Perform the recovery, which cannot be undone.") var yes = false
-    @Flag(help: "Recover despite evidence that the unreachable nodes are still running.")
+    @Flag(help: "Recover although the unreachable nodes ran later, and sign out all users.")
     var force = false
     @Flag(help: "Replace the server keys before serving clients. Use this if a node was stolen.")
     var compromised = false
