@@ -17,7 +17,8 @@ spec:
   automountServiceAccountToken: false
   # Service links are environment variables that would begin with WARBLER_, like settings.
   enableServiceLinks: false
-  terminationGracePeriodSeconds: 60
+  # The time limit of the preStop hook.
+  terminationGracePeriodSeconds: 3600
   {{- include "warbler.podOptions" . | nindent 2 }}
   affinity:
     {{- with .Values.affinity }}
@@ -44,7 +45,10 @@ spec:
         - |
           marker=/var/lib/warbler/restored
           if [ ! -e "$marker" ]; then
-            "$@" && printf '%s\n' "$*" >"$marker"
+            # As the first process of the container, the shell would ignore SIGTERM.
+            trap 'exit 143' TERM
+            "$@" &
+            wait $! && printf '%s\n' "$*" >"$marker"
           elif read -r previous <"$marker"; [ "$previous" != "$*" ]; then
             echo "The volume data-$POD_NAME was restored with other options: $previous" >&2
             echo "Change restore.options back, or discard that data and restore again with:" \
@@ -86,6 +90,7 @@ spec:
         # Longer than the time limits of both commands and the longest observation.
         timeoutSeconds: 5000
         failureThreshold: 900
+        terminationGracePeriodSeconds: 60
       # /livez succeeds while the node waits for seeds, replays its log or has no quorum. A restart
       # would help in none of these states.
       livenessProbe:
@@ -93,6 +98,7 @@ spec:
         periodSeconds: 10
         timeoutSeconds: 5
         failureThreshold: 6
+        terminationGracePeriodSeconds: 60
       readinessProbe:
         httpGet: {path: /readyz, port: metrics}
         periodSeconds: 1
@@ -101,10 +107,20 @@ spec:
       lifecycle:
         # Proxies need a moment to stop sending requests to a terminating pod.
         # A rolling update ignores the PodDisruptionBudget, so the pod then waits for the stop lease.
-        # The rest of the grace period is for the shutdown, which follows even if the command fails.
+        # It gives up if the quorum stays lost, or if an uninstallation has deleted the Service.
         preStop:
           exec:
-            command: [sh, -c, "sleep 5; warbler cluster can-stop --wait --timeout 30"]
+            command:
+              - sh
+              - -c
+              - |
+                misses=0
+                until sleep 5; warbler cluster can-stop --wait --timeout 10; do
+                  misses=$((misses + 1))
+                  warbler cluster status --quick | grep -Eq '^quorum +(yes|partial)' &&
+                    getent hosts {{ include "warbler.name" . }}.{{ .Release.Namespace }}.svc && misses=0
+                  [ "$misses" -lt 3 ] || exit 1
+                done
       {{- include "warbler.container" . | nindent 6 }}
   volumes:
     # A mount with subPath would not receive changes to the list of seeds or to the join secret.

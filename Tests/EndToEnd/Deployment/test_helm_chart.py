@@ -187,13 +187,19 @@ def test_startup_probe_runs_the_gate_only_until_a_new_version_has_passed_it(char
     assert probe("new") == probe("newer", replicas=1) == probe("newest", upgrade={"observeSeconds": 0}) == (True, [])
 
 
-@pytest.mark.timeout(180)
-def test_terminating_pod_takes_the_stop_lease(chart, context):
+@pytest.mark.timeout(300)
+def test_terminating_pod_takes_the_stop_lease_and_waits_while_another_node_is_down(chart, context):
     (container,) = _render(chart, _MINIMAL)["StatefulSet", "warbler"]["spec"]["template"]["spec"]["containers"]
     *shell, script = container["lifecycle"]["preStop"]["exec"]["command"]
     nodes = Cluster(context, 3, {"partitions": {"count": 1}}).nodes
     program = f'warbler() {{ "{binary("warbler")}" "$@" --config "{nodes["c"].config}"; }}; '
-    subprocess.run([*shell, program + script], check=True)
+    # The hook looks up the Service each time that it has been refused.
+    nodes["a"].stop()
+    assert subprocess.run([*shell, program + "getent() { false; }; " + script]).returncode == 1
+    with subprocess.Popen([*shell, program + "getent() { echo found; }; " + script], stdout=subprocess.PIPE, text=True) as hook:
+        assert "found\n" in iter(hook.stdout.readline, "")
+        nodes["a"].start()
+        assert hook.wait(90) == 0
     assert "node c holds the stop lease" in nodes["c"].cli("cluster", "can-stop", "b", check=False).stderr
 
 

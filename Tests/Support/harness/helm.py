@@ -71,7 +71,15 @@ class HelmRelease:
     def scale(self, count):
         """Stops or starts pods without a change to the list of seeds, as failures do."""
         self.kubectl("scale", "statefulset/warbler", f"--replicas={count}")
-        eventually(lambda: len(self.pods()), f"{count} pods exist", 120, until=lambda found: found == count, interval=1)
+
+        def remaining():
+            pods = self.pods()
+            # A terminating pod keeps running while another one is down.
+            for name in (name for name, pod in pods.items() if "deletionTimestamp" in pod["metadata"]):
+                self.exec("sh", "-c", "kill 1", pod=name, check=False)
+            return len(pods)
+
+        eventually(remaining, f"{count} pods exist", 120, until=lambda found: found == count, interval=1)
 
     def lose_volume(self, pod):
         def uids(*names):
