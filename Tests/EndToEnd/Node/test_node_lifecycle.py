@@ -81,6 +81,8 @@ def test_starting_node_reports_its_progress_and_returns_503_until_ready(context)
     _wait_for_response(node, "/readyz")
     node.process.send_signal(signal.SIGTERM)
     status = node.wait_exit()
+    # The key command still waits for a writer.
+    os.close(os.open(pipe, os.O_RDWR))
     assert status == 0, f"stopped while starting: {status}\n{node.log_tail()}"
 
 
