@@ -105,6 +105,33 @@ def test_upgrade_rollback_and_finalization_do_not_disturb_clients(context):
         node.cli("rebuild", timeout=180)
 
 
+@pytest.mark.serial
+@pytest.mark.timeout(900)
+def test_upgrade_from_the_previous_release_and_its_rollback_do_not_disturb_clients(context):
+    cluster = Cluster(context, 3, SETTINGS, release=Release.PREVIOUS)
+    nodes = cluster.running()
+    key = context.scratch / "recovery"
+    nodes[0].cli("backup", "start", str(context.scratch / "target"), "--recovery-file", str(key))
+    with Balancer(context, nodes, free_port()) as balancer:
+        eventually(balancer.responds, "the load balancer forwards requests")
+        traffic = Traffic(balancer.port, RATE)
+        for release, state in ((Release.CURRENT, "pending"), (Release.PREVIOUS, "none"), (Release.CURRENT, "pending")):
+            # Each release starts from the Raft snapshots of the other.
+            _wait_for_truncation(cluster)
+            for node in nodes:
+                _replace(node, release)
+            wait_for_upgrade(cluster, state=state, feature_level=1)
+        nodes[0].cli("cluster", "finalize")
+        wait_for_upgrade(cluster, state="none", feature_level=2)
+        _wait_for_truncation(cluster)
+        traffic.finish([node.port for node in nodes])
+    context.note(traffic.summary())
+    assert traffic.achieved_rate > 0.95 * RATE
+    for node in nodes:
+        node.cli("rebuild", timeout=180)
+    nodes[0].cli("backup", "drill", "--recovery-file", str(key), timeout=300)
+
+
 @pytest.mark.ci
 def test_cluster_is_upgraded_and_finalized_while_clients_chat(context):
     cluster = Cluster(context, 3, {"partitions": {"count": 2}})
