@@ -17,7 +17,9 @@ struct BackupRestart {
     func run() throws {
         let file = try RecoveryOption.parse(["--recovery-file", recoveryFile]).readExisting()
         Terminal.show("\nThe restored server has no backup yet. Check the restored data first.")
-        var command: String
+        let stolen = try NodeOptions.parse(["--socket", socket]).call(\.backupSigner).stolen
+        let needsReissue = !isAfterAttack && file.signer.map(stolen.contains) == true
+        let command: String
         if isAfterAttack {
             Terminal.show(
                 "The attacker may have the old storage credentials. Revoke them, and define a "
@@ -38,18 +40,18 @@ struct BackupRestart {
             Terminal.show(
                 "After an attack, do not resume. Replace the keys and back up to a new target."
             )
-            if ask("Is the result correct, and should the backups resume now? [yes/no]") == "yes" {
+            let question = "Is the result correct, and should the backups resume now? [yes/no]"
+            if !needsReissue, ask(question) == "yes" {
                 let options = ["--recovery-file", recoveryFile, "--socket", socket]
                 return try BackupResume.parse(options).run()
             }
             command = "resume --recovery-file \(shellQuoted(recoveryFile))"
         }
-        if !installation.isDefault {
-            command += " --config " + shellQuoted(installation.configurationFile)
-        }
-        Terminal.show(
-            "No backup was started. To complete the restore, run:\n\n  warbler backup \(command)"
-        )
+        let reissue = needsReissue ? ["reissue --recovery-file \(shellQuoted(recoveryFile))"] : []
+        let option =
+            installation.isDefault ? "" : " --config " + shellQuoted(installation.configurationFile)
+        let lines = (reissue + [command]).map { "\n  warbler backup \($0)\(option)" }
+        Terminal.show("No backup was started. To complete the restore, run:\n" + lines.joined())
     }
 
     private func askForNewTarget(replacing file: RecoveryFile) throws -> String? {
