@@ -121,7 +121,7 @@ struct DemoClient: Sendable {
                 .post(form, type: "application/x-www-form-urlencoded"),
                 "unstable/warbler/login",
                 port: port,
-                headers: [("Cookie", cookie), ("Origin", "http://localhost:\(port)")]
+                headers: [("Cookie", cookie), ("Origin", "http://127.0.0.1:\(port)")]
             )
             guard response.status < 400 else {
                 throw SetupError(

@@ -35,8 +35,9 @@ final class DemoCluster {
     /// The running nodes, by their position in `nodes`.
     private var processes: [Int: Subprocess] = [:]
 
-    /// The public URL. There is no load balancer, so it leads to the first node.
-    var url: String { "http://localhost:\(nodes[0].port)" }
+    /// The public URL. There is no load balancer, so it leads to the first node. With `localhost`,
+    /// a browser could reach another user's process on the IPv6 address.
+    var url: String { "http://127.0.0.1:\(nodes[0].port)" }
     private var recoveryFile: String { directory + "/recovery.txt" }
 
     /// Creates the directory, and deletes those that killed demonstrations have left in `parent`.
