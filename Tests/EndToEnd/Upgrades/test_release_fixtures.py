@@ -7,7 +7,8 @@ from pathlib import Path
 
 import pytest
 
-from harness import media
+from harness import media, webhooks
+from harness.admin_commands import cli_json
 from harness.api_snapshot import normalize
 from harness.audit_log import audit
 from harness.backups import restore
@@ -74,7 +75,8 @@ def _check_fixture(context, version, source, release=Release.CURRENT):
     author, reader = (Client(node.port, **expected[name]) for name in ("author", "reader"))
     for file, digest in expected["files"].items():
         assert media.digest(media.download(reader, file)) == digest
-    assert _contains(json.loads(node.cli("role", "list", "--json").stdout), expected["roles"])
+    for command, output in {"role list": expected["roles"], **expected.get("commands", {})}.items():
+        assert _contains(cli_json(node, *command.split()), output), command
     _check_audit_log(node, saved / "audit-checkpoint")
     assert reader.sync()["to_device"]["events"] == expected["to_device"]
 
@@ -89,6 +91,8 @@ def _check_fixture(context, version, source, release=Release.CURRENT):
     assert timeline[-1]["event_id"] == event
     if source == "data":
         assert len(timeline) == 1, "the saved sync token caused an initial sync"
+    for hook in expected.get("webhooks", ()):
+        assert webhooks.post(node, hook, {"text": "in a later release"}).status == 200
     node.cli("log", "verify")
     node.cli("rebuild")
     node.stop()
