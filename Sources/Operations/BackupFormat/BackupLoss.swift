@@ -98,8 +98,8 @@ package struct BackupLoss: Sendable {
         var lines = causes.prefix(Self.listedMax).map { "Damaged: \($0)" }
         if usesStolenBase {
             lines.append(
-                "An older base backup is used, which is signed with stolen keys. The thief may "
-                    + "have forged it, and may have damaged the newer one for that purpose."
+                "The only intact base backup is signed with stolen keys. The thief may have forged "
+                    + "it, and may have damaged the newer one for that purpose."
             )
         }
         for gap in gaps.prefix(Self.listedMax) {

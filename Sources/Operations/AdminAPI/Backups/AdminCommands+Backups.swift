@@ -21,8 +21,8 @@ extension AdminCommands {
     /// may never respond.
     static var checkTimeoutSeconds: Int { 5 }
     static var resumeAdvice: String {
-        "The restored server has no backup. Run `warbler backup resume --recovery-file FILE`, or "
-            + "`warbler backup start` with an empty target if the server keys were replaced."
+        "The restored server has no backup. Run `warbler backup resume --recovery-file FILE`. If the "
+            + "server keys were replaced, first run `warbler backup reissue`, or use an empty target."
     }
 
     func backupPlans() throws(AdminFailure) -> [(target: String, plan: BackupPlan)] {

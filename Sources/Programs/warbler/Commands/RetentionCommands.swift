@@ -112,7 +112,7 @@ struct RetentionSet: ParsableCommand {
 struct RetentionResume: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "resume",
-        abstract: "Resume the expiry of messages and files after a point-in-time restore.",
+        abstract: "Resume the expiry of messages and files after a restore or a recovery.",
         discussion: """
             Run `warbler retention status` first. It shows the restored policy and how many \
             messages expire as soon as you resume. After `warbler login`, the command needs \

@@ -38,7 +38,9 @@ struct BackupRestart {
                     + "do it after a trial restore:" + file.targets.map { "\n  " + $0 }.joined()
             )
             Terminal.show(
-                "After an attack, do not resume. Replace the keys and back up to a new target."
+                needsReissue
+                    ? "The server keys were replaced. First revoke the thief's access to the targets."
+                    : "After an attack, do not resume. Replace the keys and back up to a new target."
             )
             let question = "Is the result correct, and should the backups resume now? [yes/no]"
             if !needsReissue, ask(question) == "yes" {

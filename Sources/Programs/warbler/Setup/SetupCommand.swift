@@ -61,7 +61,8 @@ struct SetupCommand: ParsableCommand {
     @Option(
         help: ArgumentHelp(
             "Keep a separate installation, with its data and log, in this directory. It does not "
-                + "use systemd. Repeat the option in every later command.",
+                + "use systemd, but shares the installed programs and the user `warbler` with other "
+                + "installations. Repeat the option in every later command.",
             valueName: "directory"
         ),
         transform: fullPath
