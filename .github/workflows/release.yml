@@ -32,14 +32,13 @@ jobs:
           apt-get install -y --no-install-recommends buildah dpkg-dev gh gnupg patchelf python3
         env:
           DEBIAN_FRONTEND: noninteractive
-      # The build runs code from other projects, so it ends before the key arrives.
+      # The build ends before the key arrives. The next steps still run the programs that it produced.
       - name: Build the programs
         run: Deploy/build server warbler-convert warblerd warbler
       - name: Check that the tag names the version
         run: test "v$(.build-server/warblerd --version | cut -d ' ' -f 2)" = "$GITHUB_REF_NAME"
       - name: Package and sign
         run: |
-          : "${DEBEMAIL:?Set this variable in the environment named release.}"
           export GNUPGHOME=/dev/shm/gnupg
           mkdir -m 700 "$GNUPGHOME"
           trap 'gpgconf --kill all; rm -rf "$GNUPGHOME"' EXIT

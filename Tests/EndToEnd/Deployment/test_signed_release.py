@@ -3,6 +3,7 @@
 import hashlib
 import itertools
 import re
+import shutil
 import subprocess
 import threading
 from functools import partial
@@ -12,7 +13,7 @@ import pytest
 import yaml
 
 from harness.container import package_with_image
-from harness.debian import REPOSITORY
+from harness.debian import REPOSITORY, package
 from harness.node import binary
 from harness.prerequisites import not_installed, program
 
@@ -23,7 +24,6 @@ UPDATE = (
     "rm -f /var/lib/apt/lists/127.0.0.1*; "
     "apt-get update --no-list-cleanup -o Dir::Etc::SourceParts=- -o Dir::Etc::SourceList=sources.list.d/warbler.list"
 )
-VERIFY = "gpg --dearmor <warbler-key.asc >../key.gpg && gpgv --keyring ../key.gpg SHA256SUMS.asc SHA256SUMS"
 
 
 def _run(*command, **options):
@@ -45,6 +45,29 @@ def new_key(context, monkeypatch):
     return new_key
 
 
+@pytest.fixture
+def checkout(context, monkeypatch):
+    """A Git repository in which the files of the working tree are committed, as a release requires."""
+    monkeypatch.setenv("DEBEMAIL", "releases@warbler.test")
+    root = context.scratch / "checkout"
+    for name in _run("git", "ls-files", "-zco", "--exclude-standard", cwd=REPOSITORY, check=True).stdout.split("\0"):
+        if (REPOSITORY / name).is_file():
+            (root / name).parent.mkdir(parents=True, exist_ok=True)
+            shutil.copy(REPOSITORY / name, root / name)
+    for name in (".build", "Package.resolved"):
+        (root / name).symlink_to(REPOSITORY / name)
+    commit = "git init && git add . && git -c user.name=Test -c user.email=test@warbler.test commit -qm Release"
+    _run("sh", "-c", commit, cwd=root, check=True)
+    return root
+
+
+def _verify(release, fingerprint):
+    """Runs the commands of Releasing.md that verify a download. They write key.gpg."""
+    guide = (REPOSITORY / "Specs/Development/Releasing.md").read_text()
+    commands = re.search(r"## Verify the release.*?```sh(.*?)```", guide, re.DOTALL)[1]
+    return _run("sh", "-c", commands.replace("FINGERPRINT", fingerprint), cwd=release)
+
+
 def _serve(context, directory):
     server = ThreadingHTTPServer(("127.0.0.1", 0), partial(SimpleHTTPRequestHandler, directory=directory))
     threading.Thread(target=server.serve_forever).start()
@@ -53,7 +76,7 @@ def _serve(context, directory):
     return f"http://127.0.0.1:{server.server_port}"
 
 
-def _check_checksums(release):
+def _check_checksums(release, key):
     version = _run(binary("warblerd"), "--version").stdout.split()[1]
     architecture = _run("dpkg", "--print-architecture").stdout.strip()
     expected = {f"warbler{name}_{version}_{architecture}.deb" for name in ("", "-cli", "-import")}
@@ -62,11 +85,11 @@ def _check_checksums(release):
     checked = _run("sha256sum", "--check", "SHA256SUMS", cwd=release)
     assert set(checked.stdout.splitlines()) == {f"{name}: OK" for name in (*expected, "warbler-key.asc")}
 
-    verified = _run("sh", "-c", VERIFY, cwd=release)
+    verified = _verify(release, key)
     assert verified.returncode == 0 and 'Good signature from "Release"' in verified.stdout, verified.stdout
     with (release / "SHA256SUMS").open("a") as checksums:
         checksums.write(f"{'0' * 64}  warbler-extra\n")
-    refused = _run("sh", "-c", VERIFY, cwd=release)
+    refused = _verify(release, key)
     assert refused.returncode != 0 and "BAD signature" in refused.stdout, refused.stdout
 
 
@@ -97,20 +120,20 @@ def _check_refusals(machine, release, other_key):
 
 
 @pytest.mark.timeout(2400)
-def test_clean_debian_12_installs_the_release_and_refuses_changed_files(context, boot, base_tarball, new_key):
+def test_clean_debian_12_installs_the_release_and_refuses_changed_files(context, boot, base_tarball, new_key, checkout):
     program("patchelf")
     # The other key comes first, so it is GnuPG's default key.
     other_key, key = new_key("Attacker"), new_key("Release")
-    release = package_with_image(context.scratch / "release", "--key", key)
-    _check_checksums(release)
+    release = package_with_image(context.scratch / "release", "--key", key, checkout=checkout)
+    _check_checksums(release, key)
 
     root = context.scratch / "debian12"
     root.mkdir()
     _run("tar", "-xf", base_tarball, "-C", root, check=True)
     # The dependencies come from Debian's archive.
     machine = boot(systemd=False, root=root, online=True)
-    machine.copy(release / "warbler-key.asc", "/etc/apt/keyrings/warbler.asc")
-    source = f"deb [signed-by=/etc/apt/keyrings/warbler.asc] {_serve(context, release)} ./\n"
+    machine.copy(release / "key.gpg", "/etc/apt/keyrings/warbler.gpg")
+    source = f"deb [signed-by=/etc/apt/keyrings/warbler.gpg] {_serve(context, release)} ./\n"
     machine.path("/etc/apt/sources.list.d/warbler.list").write_text(source)
     assert machine.run("apt-get", "update").stderr == ""
 
@@ -121,15 +144,36 @@ def test_clean_debian_12_installs_the_release_and_refuses_changed_files(context,
     assert "synapse" in machine.run("warbler-convert", "--help").stdout
 
 
-def test_release_stops_before_the_build_without_a_key_or_an_empty_directory(context, new_key):
+def test_verification_refuses_a_release_that_another_key_signed(context, new_key, checkout):
+    key, other_key = new_key("Release"), new_key("Attacker")
+    forgery = package(context.scratch / "release", "chart", "--key", other_key, checkout=checkout)
+    assert _verify(forgery, other_key).returncode == 0
+    refused = _verify(forgery, key)
+    assert refused.returncode != 0 and "No public key" in refused.stdout, refused.stdout
+
+
+def test_release_stops_before_the_build_unless_its_inputs_are_in_order(context, new_key, checkout, monkeypatch):
     key, output = new_key("Release"), context.scratch / "release"
-    command = (REPOSITORY / "Deploy/package", "--programs", context.scratch, "--output", output, "chart", "--key")
-    refused = _run(*command, "unknown")
-    assert refused.returncode == 1 and "gpg --list-secret-keys" in refused.stdout, refused.stdout
+
+    def refuses(reason, *arguments):
+        result = _run(checkout / "Deploy/package", "--programs", context.scratch, "--output", output, *arguments)
+        assert result.returncode == 1 and reason in result.stdout, result.stdout
+
+    refuses("gpg --list-secret-keys", "chart", "--key", "unknown")
+    # Git ignores the second file.
+    for name in ("Deploy/Helm/values-production.yaml", "Specs/.env"):
+        (checkout / name).write_text("password: secret")
+        refuses(name, "chart", "--key", key)
+        (checkout / name).unlink()
+    (checkout / "Deploy/Debian/warbler.service").write_text("")
+    refuses("warbler.service", "chart", "--key", key)
+    monkeypatch.delenv("DEBEMAIL")
+    refuses("Set DEBEMAIL", "chart", "--key", key)
     output.mkdir()
     (output / "warbler-old.deb").touch()
-    refused = _run(*command, key)
-    assert refused.returncode == 1 and "is not empty" in refused.stdout, refused.stdout
+    refuses("is not empty", "chart", "--key", key)
+    (output / "SHA256SUMS.asc").touch()
+    refuses("contains a signed release", "chart")
 
 
 def test_workflows_pass_actionlint():

@@ -62,7 +62,7 @@ def _storage(directory, run_directory):
     return {"CONTAINERS_STORAGE_CONF": str(settings)}
 
 
-def _build(output, base_tarball, *arguments):
+def _build(output, base_tarball, *arguments, **options):
     buildah, base = program("buildah"), f"localhost/debian:{_fingerprint(base_tarball)}"
     environment = {**_storage(_CACHE, _CACHE / "run"), "BUILDAH_ISOLATION": "chroot", "WARBLER_BASE_IMAGE": base}
     with patch.dict(os.environ, environment):
@@ -71,7 +71,7 @@ def _build(output, base_tarball, *arguments):
             container = _run(buildah, "from", "scratch")
             _run(buildah, "add", container, base_tarball, "/")
             _run(buildah, "commit", "--rm", "--format", "docker", container, base)
-        package(output, *arguments)
+        package(output, *arguments, **options)
         # Buildah 1.28 leaves a container behind for a stage without instructions.
         _run(buildah, "rm", "--all")
         _run(buildah, "rmi", "--prune")
@@ -85,11 +85,11 @@ def _locked_cache():
         yield
 
 
-def package_with_image(output, *arguments):
+def package_with_image(output, *arguments, **options):
     """Like `package`, but with the base image and the cached layers that the artifact `image` needs."""
     base_tarball = cached_root("base.tar")
     with _locked_cache():
-        _build(output, base_tarball, *arguments)
+        _build(output, base_tarball, *arguments, **options)
     return output
 
 

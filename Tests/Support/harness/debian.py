@@ -37,10 +37,10 @@ def cached_root(name):
     return ROOTS / name
 
 
-def package(output, *arguments):
+def package(output, *arguments, checkout=REPOSITORY):
     """Runs `Deploy/package` on the programs under test, and returns the directory `output`."""
     programs = Path(binary("warblerd")).parent
-    command = [REPOSITORY / "Deploy/package", "--programs", programs, "--output", output, "--fast", *arguments]
+    command = [checkout / "Deploy/package", "--programs", programs, "--output", output, "--fast", *arguments]
     result = subprocess.run(command, capture_output=True, text=True)
     assert result.returncode == 0, result.stdout + result.stderr
     return output
