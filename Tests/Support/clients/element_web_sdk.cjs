@@ -45,4 +45,6 @@ function silence(file) {
 
 silence(path.join(ENGINE, "loglevel.js"));
 globalThis.window = globalThis;
+// Node.js 18, the version of Debian 12, has no global Web Crypto API.
+globalThis.crypto ??= require("node:crypto").webcrypto;
 module.exports = require(path.join(ENGINE, "matrix_sdk/matrix.js"));
