@@ -43,6 +43,7 @@ struct Erasures: Sendable {
         do {
             try await LegalHolds(commands).destroyKeys([account.keyID] + noticeKeyIDs) { holds in
                 try checkErasure(of: account, against: holds)
+                try await retainHeldFiles(of: account, under: holds)
                 return true
             }
         } catch let deferred as ErasureDeferred {
@@ -50,9 +51,27 @@ struct Erasures: Sendable {
             throw deferred
         }
         try await commands.removeFromGroups(account.userID)
-        // The user's files can no longer be decrypted. If this call fails, each partition's leader
-        // removes them later.
+        // Except for held files, the user's files can no longer be decrypted. If this call fails,
+        // each partition's leader removes them later.
         _ = try? await MediaRemoval(commands).removeMedia(of: account.userID)
+    }
+
+    /// Moves the files that held rooms refer to under the key of the server's account.
+    private func retainHeldFiles(of account: AccountView, under holds: LegalHoldView) async throws {
+        guard !commands.reading.isErased(account) else { return }
+        let user = account.userID
+        let ids = try holds.heldFiles(of: user).keys.sorted()
+        guard !ids.isEmpty else { return }
+        try await AuditScope.recording(nil) {
+            let keyID = try await notices.noticesUser(named: "").keyID
+            for id in ids {
+                _ = try await commands.perform(
+                    .retainHeldFile(RetainHeldFile(userID: user, mediaID: id.raw, keyID: keyID)),
+                    in: commands.node.partition(of: user)
+                )
+            }
+        }
+        try await commands.record([AuditEvent("hold.retain-files", subject: user)])
     }
 
     /// Throws `ErasureDeferred` if a held room needs the key of an account.

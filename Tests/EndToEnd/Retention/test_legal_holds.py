@@ -262,3 +262,43 @@ def test_restore_keeps_the_purges_and_erasures_that_a_hold_deferred(context):
     assert "bert" in new.cli("approval", "list").stdout
     new.cli("retention", "resume")
     eventually(lambda: "bert" not in new.cli("approval", "list").stdout, "the erasure completes", 30)
+
+
+@pytest.mark.timeout(300)
+def test_erasure_of_a_non_member_keeps_only_the_held_files(context, tmp_path):
+    old, _ = _backed_up_node(context)
+    anna, bert = (Client.register(old.port, name) for name in ("anna", "bert"))
+    room, other = anna.create_room(), bert.create_room(preset="public_chat")
+    anna.join(other)
+    event = bert.send(other, "1", "personal")
+    files = {"mxc://" + media.upload(bert, content): content for content in (b"before", b"after", b"unrelated")}
+    before, after, _ = files
+    anna.send(room, "1", before)
+    old.cli("hold", "place", room)
+    anna.send(room, "2", after)
+    moment = take_restore_point()
+    assert cli_json(old, "user", "deactivate", "bert", "--erase", "--yes")["erasure"] != DEFERRED
+    wait_for_audit_entry(old, action="hold.retain-files")
+
+    def stored(node):
+        return {file["uri"]: file["quarantined"] for file in cli_json(node, "media", "list", "bert")["files"]}
+
+    def check(node, export):
+        with anna.clone(node.port) as reader:
+            assert _content(reader, other, event) == {}
+            assert stored(node) == {before: True, after: True}
+            assert cli_json(node, "hold", "export", room, str(export))["missing_files"] == []
+            for uri in (before, after):
+                assert (export / "files" / uri[-24:]).read_bytes() == files[uri]
+                assert "erased user" in node.cli("media", "release", uri, check=False).stderr
+                with pytest.raises(Refused):
+                    media.download(reader, uri.removeprefix("mxc://"))
+
+    check(old, tmp_path / "held")
+    # The restore point precedes the erasure, which stays in effect.
+    new = _restored(context, old, moment)
+    check(new, tmp_path / "restored")
+    new.cli("hold", "lift", room, "--yes")
+    new.cli("retention", "resume")
+    restart_all([new], ahead(context, 0, uptime_speed=3_600))
+    eventually(lambda: not stored(new), "the files are removed after the hold is lifted", 60)

@@ -676,6 +676,10 @@ struct GoldenCommand: Sendable, CustomStringConvertible {
             hex: "f0010440613a7401016d"
         ),
         GoldenCommand(
+            action: .retainHeldFile(RetainHeldFile(userID: alice, mediaID: "m", keyID: 300)),
+            hex: "f1010440613a74016dac02"
+        ),
+        GoldenCommand(
             action: .quarantineMedia(QuarantineMedia(mediaID: "m", isQuarantined: false)),
             hex: "7101016d00"
         ),

@@ -118,6 +118,12 @@ struct GoldenFact: Sendable, CustomStringConvertible {
             hex: "ef010440613a7401016d"
         ),
         GoldenFact(
+            fact: .heldFileRetained(
+                HeldFileRetained(userID: "@a:t", mediaID: "m", sealed: [7, 8])
+            ),
+            hex: "f1010440613a74016d020708"
+        ),
+        GoldenFact(
             fact: .receiptsSet(ReceiptsSet(roomID: room, receipts: [receipt])),
             hex: "14010421723a74010440613a74066d2e72656164046d61696e02246501020304050607"
                 + "0880d095ffbc31"

@@ -474,6 +474,8 @@ struct RandomFacts {
             return .mediaPurgeDeferred(
                 MediaPurgeDeferred(MediaRemoved(userID: user, mediaIDs: ids))
             )
+        case 2 where below(2) == 0:
+            return .heldFileRetained(HeldFileRetained(userID: user, mediaID: media, sealed: [7]))
         case 2:
             return .mediaQuarantined(
                 MediaQuarantined(mediaID: media, isQuarantined: below(2) == 0)

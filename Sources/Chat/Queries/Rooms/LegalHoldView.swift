@@ -57,15 +57,22 @@ package struct LegalHoldView: Sendable {
 
     /// Returns a held room whose content needs the key of a user, or nil if there is none.
     ///
-    /// A non-member's file counts only if it was posted before the hold. Otherwise, any member could
-    /// defer the erasure of any user by posting the URI of that user's avatar.
+    /// A non-member's file counts only while `RetainHeldFile` is unavailable. Otherwise, any member
+    /// could defer the erasure of any user by posting the URI of that user's avatar.
     package func room(needingKeyOf user: UserID) throws(MatrixError) -> RoomID? {
         guard !holds.isEmpty else { return nil }
         if let room = try view.mappingErrors({ try room(withMember: user) }) { return room }
+        let level = try view.mappingErrors { try view.reader(.control).featureLevel() }
+        return level < RetainHeldFile.introduced ? try heldFiles(of: user).values.first : nil
+    }
+
+    /// Returns all files of a user that a hold preserves, each with one of its held rooms.
+    package func heldFiles(of user: UserID) throws(MatrixError) -> [ByteString: RoomID] {
+        guard !holds.isEmpty else { return [:] }
         let files = try view.mappingErrors {
             try view.home(of: user).mediaIDs(of: user, limit: .max)
         }
-        return try rooms(preserving: files, of: user, postedBeforeHold: true).values.first
+        return try rooms(preserving: files, of: user)
     }
 
     /// Returns the files among `ids` that a hold preserves, each with one of its held rooms.
@@ -75,7 +82,6 @@ package struct LegalHoldView: Sendable {
     package func rooms(
         preserving ids: [String],
         of user: UserID,
-        postedBeforeHold: Bool = false,
         cache: HeldReferences = HeldReferences()
     ) throws(MatrixError) -> [ByteString: RoomID] {
         guard !ids.isEmpty else { return [:] }
@@ -93,7 +99,6 @@ package struct LegalHoldView: Sendable {
                     room = known
                 }
                 try view.heldEvents(in: roomID, from: room.lastRead, to: .end) { event, _ in
-                    if postedBeforeHold, event.receivedAt >= hold.placedAt { return true }
                     room.lastRead = StreamPosition(event.position)
                     let target = event.type == "m.room.member" ? event.stateKey : nil
                     for id in view.mediaIDs(in: event.members) {
@@ -105,7 +110,7 @@ package struct LegalHoldView: Sendable {
                 for id in wanted where room.files[id]?.isSubset(of: [ByteString(user)]) == false {
                     found[id] = roomID
                 }
-                if !postedBeforeHold { cache.rooms.withLock { [room] in $0[roomID] = room } }
+                cache.rooms.withLock { [room] in $0[roomID] = room }
             }
             return found
         }

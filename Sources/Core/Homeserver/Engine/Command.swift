@@ -122,6 +122,7 @@ package struct Command: Hashable, Sendable {
         case setHoldGrace(SetHoldGrace)
         case fenceDeletions(FenceDeletions)
         case deferMediaPurge(DeferMediaPurge)
+        case retainHeldFile(RetainHeldFile)
         // Room directory
         case reserveAlias(ReserveAlias)
         case removeAlias(RemoveAlias)
@@ -287,6 +288,7 @@ extension Command.Action {
         case .setHoldGrace(let command): command
         case .fenceDeletions(let command): command
         case .deferMediaPurge(let command): command
+        case .retainHeldFile(let command): command
         case .reserveAlias(let command): command
         case .removeAlias(let command): command
         case .moveAlias(let command): command
@@ -458,6 +460,7 @@ extension Command.Action {
         case SetHoldGrace.kind: self = .setHoldGrace(try .read(version, from: &reader))
         case FenceDeletions.kind: self = .fenceDeletions(try .read(version, from: &reader))
         case DeferMediaPurge.kind: self = .deferMediaPurge(try .read(version, from: &reader))
+        case RetainHeldFile.kind: self = .retainHeldFile(try .read(version, from: &reader))
         case ReserveAlias.kind: self = .reserveAlias(try .read(version, from: &reader))
         case RemoveAlias.kind: self = .removeAlias(try .read(version, from: &reader))
         case MoveAlias.kind: self = .moveAlias(try .read(version, from: &reader))

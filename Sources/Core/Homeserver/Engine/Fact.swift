@@ -77,6 +77,7 @@ package enum Fact: Sendable, Hashable {
     case mediaRemoved(MediaRemoved)
     case mediaQuarantined(MediaQuarantined)
     case mediaPurgeDeferred(MediaPurgeDeferred)
+    case heldFileRetained(HeldFileRetained)
     case pusherSet(PusherSet)
     case eventsPushed(EventsPushed)
     case deliveryCursorSet(DeliveryCursorSet)
@@ -169,6 +170,7 @@ package enum Fact: Sendable, Hashable {
         case .legalHoldSet(let fact): fact
         case .holdGraceSet(let fact): fact
         case .mediaPurgeDeferred(let fact): fact
+        case .heldFileRetained(let fact): fact
         case .accountCreated(let fact): fact
         case .credentialsChanged(let fact): fact
         case .accountDeactivated(let fact): fact
@@ -334,6 +336,7 @@ package enum Fact: Sendable, Hashable {
         case LegalHoldSet.kind: self = .legalHoldSet(try read(version, &reader))
         case HoldGraceSet.kind: self = .holdGraceSet(try read(version, &reader))
         case MediaPurgeDeferred.kind: self = .mediaPurgeDeferred(try read(version, &reader))
+        case HeldFileRetained.kind: self = .heldFileRetained(try read(version, &reader))
         case AccountCreated.kind: self = .accountCreated(try read(version, &reader))
         case CredentialsChanged.kind: self = .credentialsChanged(try read(version, &reader))
         case AccountDeactivated.kind: self = .accountDeactivated(try read(version, &reader))

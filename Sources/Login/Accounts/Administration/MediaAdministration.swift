@@ -24,6 +24,14 @@ package struct MediaAdministration: Sendable {
     /// Blocks or unblocks the download of a file.
     package func quarantine(_ uri: String, _ isQuarantined: Bool) async throws {
         let id = try await id(of: uri)
+        if !isQuarantined, let row = try await gateway.reading.mediaRow(id),
+            let account = try await gateway.account(row.userID), gateway.reading.isErased(account)
+        {
+            throw MatrixError.forbidden(
+                "Cannot release a file of an erased user. If a legal hold preserves it, use "
+                    + "`warbler hold export`."
+            )
+        }
         let command = QuarantineMedia(mediaID: id.text, isQuarantined: isQuarantined)
         guard let partition = try await gateway.reading.partition(ofMedia: id) else {
             throw MatrixError.noMedia

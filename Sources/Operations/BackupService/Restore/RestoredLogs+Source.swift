@@ -49,6 +49,7 @@ extension RestoredLogs {
         mayLackHolds = reader.isSnapshotFile
         audit.problem = later == nil ? reader.auditError : later?.auditError
         laterFacts = reader.laterFileChanges
+        for fact in laterFacts.values.joined() { changes.require(fact.requiredLevel) }
         try reportLaterChanges()
         serverKeys.mayBeForged = reader.hasStolenSignature || changes.confirmations != nil
         guard let confirmations = changes.confirmations else { return }

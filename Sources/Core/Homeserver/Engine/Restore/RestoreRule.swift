@@ -136,7 +136,9 @@ package enum RestoreRule: Sendable {
 
         /// The kinds of facts that have one of these rules. A log entry that begins with another
         /// kind is not searched for them. A test compares this list with the declarations.
-        package static let kinds = [MediaStored.kind, MediaRemoved.kind, MediaPurgeDeferred.kind]
+        package static let kinds = [
+            MediaStored.kind, MediaRemoved.kind, MediaPurgeDeferred.kind, HeldFileRetained.kind,
+        ]
     }
 
     /// The rules for outboxes, which `PendingAuditEntries` implements. Later messages are discarded,

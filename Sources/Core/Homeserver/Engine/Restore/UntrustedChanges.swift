@@ -56,6 +56,10 @@ package struct UntrustedChanges: Sendable {
             // lock, or set the attacker's password.
             guard let user = UserID(subject?.raw ?? "") else { return }
             kept = .accountDeactivated(AccountDeactivated(userID: user, erased: kind == .erasure))
+        } else if case .heldFileRetained(let file) = fact {
+            // Forged details would make the file unreadable. A confirmed erasure retains it again.
+            let purge = MediaRemoved(userID: file.userID, mediaIDs: [file.mediaID])
+            kept = .mediaPurgeDeferred(MediaPurgeDeferred(purge))
         }
         let latest = max(clock, confirmed[kept]?.clock ?? .zero)
         let home = if case .lockRequested(let lock) = fact { lock.request.home } else { partition }

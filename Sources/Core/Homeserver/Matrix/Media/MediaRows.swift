@@ -59,7 +59,7 @@ package struct StoredMedia: Sendable, Hashable {
     package var size: UInt64
     /// The index of the log entry that stored the file.
     package var index: LogIndex
-    /// The file's `MediaDetails`, encrypted with the owner's key.
+    /// The file's `MediaDetails`, encrypted with the owner's key until a `HeldFileRetained`.
     package var sealed: [UInt8]
 
     package init(blob: Digest, size: UInt64, index: LogIndex, sealed: [UInt8]) {
