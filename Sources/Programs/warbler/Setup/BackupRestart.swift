@@ -17,43 +17,51 @@ struct BackupRestart {
     func run() throws {
         let file = try RecoveryOption.parse(["--recovery-file", recoveryFile]).readExisting()
         Terminal.show("\nThe restored server has no backup yet. Check the restored data first.")
-        let stolen = try NodeOptions.parse(["--socket", socket]).call(\.backupSigner).stolen
-        let needsReissue = !isAfterAttack && file.signer.map(stolen.contains) == true
-        let command: String
-        if isAfterAttack {
-            Terminal.show(
-                "The attacker may have the old storage credentials. Revoke them, and define a "
-                    + "remote with new credentials with `rclone config`."
-            )
-            if let target = try askForNewTarget(replacing: file) {
-                let options = ["--recovery-file", newRecoveryFile, "--socket", socket]
-                return try BackupStart.parse([target] + options).run()
-            }
-            command = "start NEW-TARGET --recovery-file \(shellQuoted(newRecoveryFile))"
-        } else if file.targets.isEmpty {
-            command = "start TARGET --recovery-file \(shellQuoted(recoveryFile))"
-        } else {
-            Terminal.show(
-                "Resuming the backups takes these targets over from the original server, so never "
-                    + "do it after a trial restore:" + file.targets.map { "\n  " + $0 }.joined()
-            )
-            Terminal.show(
-                needsReissue
-                    ? "The server keys were replaced. First revoke the thief's access to the targets."
-                    : "After an attack, do not resume. Replace the keys and back up to a new target."
-            )
-            let question = "Is the result correct, and should the backups resume now? [yes/no]"
-            if !needsReissue, ask(question) == "yes" {
-                let options = ["--recovery-file", recoveryFile, "--socket", socket]
-                return try BackupResume.parse(options).run()
-            }
-            command = "resume --recovery-file \(shellQuoted(recoveryFile))"
-        }
-        let reissue = needsReissue ? ["reissue --recovery-file \(shellQuoted(recoveryFile))"] : []
+        let commands = try isAfterAttack ? startInNewTarget(replacing: file) : resume(file)
+        guard !commands.isEmpty else { return }
         let option =
             installation.isDefault ? "" : " --config " + shellQuoted(installation.configurationFile)
-        let lines = (reissue + [command]).map { "\n  warbler backup \($0)\(option)" }
+        let lines = commands.map { "\n  warbler backup \($0)\(option)" }
         Terminal.show("No backup was started. To complete the restore, run:\n" + lines.joined())
+    }
+
+    /// Starts a backup in a target that the attacker cannot reach, or returns the command for that.
+    private func startInNewTarget(replacing file: RecoveryFile) throws -> [String] {
+        Terminal.show(
+            "The attacker may have the old storage credentials. Revoke them, and define a "
+                + "remote with new credentials with `rclone config`."
+        )
+        guard let target = try askForNewTarget(replacing: file) else {
+            return ["start NEW-TARGET --recovery-file \(shellQuoted(newRecoveryFile))"]
+        }
+        try BackupStart.parse([target, "--recovery-file", newRecoveryFile, "--socket", socket])
+            .run()
+        return []
+    }
+
+    /// Resumes the backups in their old targets, or returns the commands for that.
+    private func resume(_ file: RecoveryFile) throws -> [String] {
+        let option = "--recovery-file \(shellQuoted(recoveryFile))"
+        let stolen = try NodeOptions.parse(["--socket", socket]).call(\.backupSigner).stolen
+        let reissue = file.signer.map(stolen.contains) == true ? ["reissue \(option)"] : []
+        guard !file.targets.isEmpty else { return reissue + ["start TARGET \(option)"] }
+        Terminal.show(
+            "Resuming the backups takes these targets over from the original server, so never "
+                + "do it after a trial restore:" + file.targets.map { "\n  " + $0 }.joined()
+        )
+        guard reissue.isEmpty else {
+            Terminal.show(
+                "The server keys were replaced. First revoke the thief's access to the targets."
+            )
+            return reissue + ["resume \(option)"]
+        }
+        Terminal.show(
+            "After an attack, do not resume. Replace the keys and back up to a new target."
+        )
+        guard ask("Is the result correct, and should the backups resume now? [yes/no]") == "yes"
+        else { return ["resume \(option)"] }
+        try BackupResume.parse(["--recovery-file", recoveryFile, "--socket", socket]).run()
+        return []
     }
 
     private func askForNewTarget(replacing file: RecoveryFile) throws -> String? {
