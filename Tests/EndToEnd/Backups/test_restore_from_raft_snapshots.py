@@ -224,7 +224,7 @@ def test_last_node_recovers_from_its_raft_snapshots(context):
     for name in "ac":
         three.nodes[name].kill()
     three.wait_until(lambda status: status["quorum"] != "yes", survivor)
-    survivor.cli("cluster", "recover", "--yes", "--not-compromised", timeout=120)
+    survivor.cli("cluster", "recover", "--yes", "--not-compromised", "--keep-sessions", timeout=120)
     _check_serves(survivor, anna, room, messages)
     assert _claim(anna.clone(survivor.port), anna) is None
 
@@ -247,7 +247,7 @@ def test_recovery_refers_to_a_survivor_that_has_truncated_the_missing_entries(co
     five.wait_until(lambda status: status["nodes_up"] == "2 of 5" and status["quorum"] != "yes", behind)
     refused = behind.cli("cluster", "recover", "--yes", "--not-compromised", check=False, timeout=120)
     assert refused.returncode == 1 and "more recent data" in refused.stderr, refused
-    ahead.cli("cluster", "recover", "--yes", "--not-compromised", timeout=120)
+    ahead.cli("cluster", "recover", "--yes", "--not-compromised", "--keep-sessions", timeout=120)
     _check_serves(ahead, anna, room, messages)
 
 

@@ -43,7 +43,7 @@ def test_standby_does_not_vote_and_takes_over_after_the_main_site_is_lost(contex
     lost_at = time.time()
     cluster.wait_until(lambda status: status["quorum"] != "yes", standby)
     plan = json.loads(standby.cli("cluster", "recover", "--json").stdout)
-    standby.cli("cluster", "recover", "--yes", "--not-compromised", timeout=120)
+    standby.cli("cluster", "recover", "--yes", "--not-compromised", "--keep-sessions", timeout=120)
     anna = anna.clone(standby.port)
     assert read_messages(anna, room) == messages and media.download(anna, place) == content
     anna.send(room, "after", "we go on")

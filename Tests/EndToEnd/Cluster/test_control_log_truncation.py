@@ -131,7 +131,7 @@ def test_lagging_joining_restarted_and_recovered_nodes_keep_roles_ip_rules_and_a
     for name in "abde":
         cluster.nodes[name].kill()
     cluster.wait_until(lambda status: status["quorum"] != "yes", lagging)
-    lagging.cli("cluster", "recover", "--yes", "--not-compromised", timeout=120)
+    lagging.cli("cluster", "recover", "--yes", "--not-compromised", "--keep-sessions", timeout=120)
     _check(lagging, roles, entries)
     assert _is_denied(clients["adam"], lagging)
     lagging.stop()

@@ -50,7 +50,7 @@ def test_last_node_recovers_after_two_of_three_are_lost(context):
     until = plan["complete_until"] // 1000
     assert len(plan["partitions"]) == 11, plan
     assert survivor.is_running(), "the dry run stopped the node"
-    done = json.loads(survivor.cli("cluster", "recover", "--yes", "--not-compromised", "--json", timeout=120).stdout)
+    done = json.loads(survivor.cli("cluster", "recover", "--yes", "--not-compromised", "--keep-sessions", "--json", timeout=120).stdout)
     assert done["complete_until"] // 1000 >= until, (done, plan)
     for sender in senders:
         sender.end()
@@ -101,7 +101,7 @@ def _pair(context):
 
 
 def _recover_and_send(node, anna, room, messages):
-    node.cli("cluster", "recover", "--yes", "--not-compromised", timeout=120)
+    node.cli("cluster", "recover", "--yes", "--not-compromised", "--keep-sessions", timeout=120)
     with anna.clone(node.port) as client:
         assert read_messages(client, room) == messages
         client.send(room, "after", "we go on")
@@ -211,7 +211,7 @@ def test_last_node_recovers_despite_a_corrupt_log(context):
         lost = sum(row["missing_entries"] for row in plan["partitions"])
         records_at_risk = losses(next(one for one in writes if byte < one.end))
         assert lost > 0 or not records_at_risk, (name, records_at_risk, plan)
-        node.cli("cluster", "recover", "--yes", "--not-compromised", timeout=120)
+        node.cli("cluster", "recover", "--yes", "--not-compromised", "--keep-sessions", timeout=120)
         with anna.clone(node.port) as client:
             shown = read_messages(client, room)
             assert len(messages) - lost <= len(shown) and set(map(str, shown)) <= set(map(str, messages))
@@ -245,7 +245,7 @@ def test_recovery_merges_both_survivors_after_three_of_five_nodes_are_lost(conte
     five.wait_until(lambda status: status["nodes_up"] == "2 of 5" and status["quorum"] != "yes", behind)
     plan = json.loads(behind.cli("cluster", "recover", "--json").stdout)
     assert any(row["source"] != "this node" for row in plan["partitions"]), plan
-    behind.cli("cluster", "recover", "--yes", "--not-compromised", timeout=120)
+    behind.cli("cluster", "recover", "--yes", "--not-compromised", "--keep-sessions", timeout=120)
     for sender in senders:
         sender.end()
     with accounts[0].clone(behind.port) as client:

@@ -8,6 +8,7 @@ from urllib.parse import urlencode
 import pytest
 
 from harness.admin_api import AdminAPI
+from harness.cluster import admit_clients
 from harness.console import ConsoleCluster
 from harness.console_data import ConsoleData
 from harness.eventually import eventually
@@ -66,6 +67,7 @@ def test_recovery_from_quorum_loss_revives_no_session_and_no_token(context):
         "the node recovers", 180, interval=1,
     )  # fmt: skip
     console.wait_until(lambda status: status["quorum"] == "yes", console.node, 120)
+    admit_clients(console.node)
     page = eventually(lambda: session.get("users"), "the console returns", 90, until=lambda page: page.status != 503)
     assert page.asks_for_login
     assert api.status("status") == 401

@@ -201,7 +201,7 @@ def test_quorum_loss_recovery_keeps_the_store_and_excludes_the_former_nodes(cont
         node.kill()
     with old.bucket.proxy.outage():
         eventually(lambda: survivor.cli("cluster", "recover", check=False).returncode == 0, "the quorum is lost", 60)
-        survivor.cli("cluster", "recover", "--yes", "--not-compromised")
+        survivor.cli("cluster", "recover", "--yes", "--not-compromised", "--keep-sessions")
         eventually(
             lambda: survivor.cli("status", check=False).stdout, "the node has recovered", 120,
             until=lambda text: "single node" in text,

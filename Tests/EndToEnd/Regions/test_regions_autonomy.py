@@ -8,6 +8,7 @@ import pytest
 from harness.admin_commands import cli_json
 from harness.audit_log import line, lines
 from harness.browser import Browser, redirect_parameters
+from harness.cluster import admit_clients
 from harness.console import ConsoleCluster
 from harness.eventually import eventually
 from harness.ldap_server import ADA, BOB, LDAPServer
@@ -251,6 +252,7 @@ def test_root_locks_a_user_on_a_node_without_a_quorum(context, ending):
         for region in "eu", "us":
             cluster.destroy(region)
         node.cli("cluster", "recover", "--yes", "--not-compromised", "--force", timeout=120)
+        admit_clients(node)
         assert refusal(Client.login, node.port, "anna").errcode == "M_USER_LOCKED"
         assert refusal(ben.clone(node.port).sync).errcode == "M_UNKNOWN_TOKEN"
         return

@@ -19,6 +19,7 @@ from harness.backups import (
     verify_backup,
     wait_for_backup,
 )
+from harness.cluster import admit_clients
 from harness.eventually import eventually
 from harness.history import page_to_start
 from harness.how_to import HowTo
@@ -300,6 +301,7 @@ def test_fenced_region_stops_when_it_returns_and_keeps_its_data(context):
         node.stop()
     cluster.wait_until(lambda status: status["nodes_up"] == "1 of 6", fenced[0])
     fenced[0].cli("cluster", "recover", "--yes", "--not-compromised", timeout=120)
+    admit_clients(fenced[0])
     assert abandoned in _history(Client.login(fenced[0].port, "mei"), room)
 
 
@@ -388,6 +390,7 @@ def test_recovery_survives_a_lost_survivor_a_crash_and_lost_files(context):
             node.kill()
     cluster.wait_until(lambda status: status["nodes_up"] == "1 of 6", standby)
     standby.cli("cluster", "recover", "--yes", "--not-compromised", "--force", timeout=120)
+    admit_clients(standby)
     mei = Client.login(standby.port, "mei")
     assert {event, _send(mei, room)} <= _history(mei, room)
 

@@ -11,13 +11,14 @@ import pytest
 from harness import content_encryption, file_encryption
 from harness.audit_log import audit, line
 from harness.backups import backup_status, block_next_base_backup, restore, wait_for_backup
-from harness.cluster import Cluster, has_lost_one_of_three
+from harness.cluster import Cluster, admit_clients, has_lost_one_of_three
 from harness.cluster_chat import check_everywhere, start_chat
 from harness.defaults import FEW
 from harness.eventually import eventually
 from harness.history import History, check_room, page_to_start
 from harness.matrix import Client, Refused
 from harness.messages import read_messages
+from harness.refusals import refusal
 from harness.regions import RegionalCluster
 from harness.remote_cli import PUBLIC
 from harness.thief import Thief
@@ -136,6 +137,7 @@ def test_quorum_loss_recovery_does_not_trust_keys_whose_replacement_the_survivor
         assert "if a node was stolen" in survivor.cli("cluster", "recover", "--yes", check=False).stderr
     answer = ["--not-compromised", "--force"] if has_backup else ["--compromised"]
     survivor.cli("cluster", "recover", "--yes", *answer, timeout=120)
+    admit_clients(survivor)
     assert _keys(survivor)["compromised_generations"] == 1
     with anna.clone() as client, pytest.raises(Refused, match="M_UNKNOWN_TOKEN"):
         client.sync()
@@ -143,32 +145,46 @@ def test_quorum_loss_recovery_does_not_trust_keys_whose_replacement_the_survivor
 
 
 @pytest.mark.timeout(300)
-@pytest.mark.parametrize("has_regions", [False, True])
-def test_forced_recovery_ends_a_session_whose_revocation_the_survivor_missed(context, has_regions):
+@pytest.mark.parametrize(("has_regions", "has_backup"), [pytest.param(False, False, marks=pytest.mark.ci), (False, True), (True, True)])
+def test_recovery_does_not_undo_the_revocations_that_the_survivor_missed(context, has_regions, has_backup):
     if has_regions:
         cluster = RegionalCluster(context, {"eu": 3}, 0, FEW)
         cluster.set_policy("eu", "zone")
     else:
         cluster = Cluster(context, 3, FEW)
     node, survivor, other = cluster.nodes.values()
-    anna = Client.register(survivor.port, "anna")
-    node.cli("backup", "start", str(context.scratch / "backup"), "--recovery-file", str(context.scratch / "recovery"))
+    anna, bert = (Client.register(survivor.port, name) for name in ("anna", "bert"))
+    node.cli("access", "deny", "192.0.2.0/24")
+    rules = survivor.cli("access", "list").stdout
+    if has_backup:
+        node.cli("backup", "start", str(context.scratch / "backup"), "--recovery-file", str(context.scratch / "recovery"))
     survivor.stop()
     cluster.wait_until(lambda status: has_lost_one_of_three(status) and status["quorum"] == "yes", node)
     node.cli("user", "logout", "anna")
-    wait_for_backup(node)
+    node.cli("user", "lock", "bert")
+    if has_backup:
+        wait_for_backup(node)
     node.kill()
     other.kill()
     survivor.launch()
     cluster.wait_until(lambda status: status["quorum"] != "yes", survivor)
 
-    # A damaged file is no evidence of a theft.
-    (context.scratch / "backup" / "erased-keys").write_bytes(b"")
-    done = survivor.cli("cluster", "recover", "--yes", "--not-compromised", "--force", timeout=120)
-    assert "repeat the locks" in done.stdout + done.stderr
+    recover = ["cluster", "recover", "--yes", "--not-compromised"]
+    if has_backup:
+        # A damaged file is no evidence of a theft.
+        (context.scratch / "backup" / "erased-keys").write_bytes(b"")
+        recover.append("--force")
+        assert "cannot be used with --force" in survivor.cli(*recover, "--keep-sessions", check=False).stderr
+    assert "repeat the locks" in survivor.cli(*recover, timeout=120).stdout
     assert _keys(survivor)["compromised_generations"] == 0
-    with anna.clone() as client, pytest.raises(Refused, match="M_UNKNOWN_TOKEN"):
-        client.sync()
+    assert refusal(Client.login, survivor.port, bert.user).status == 403
+    survivor.cli("user", "lock", "bert")
+    admit_clients(survivor)
+    assert "192.0.2.0/24" in rules and survivor.cli("access", "list").stdout == rules
+    assert refusal(Client.login, survivor.port, bert.user).errcode == "M_USER_LOCKED"
+    with anna.clone() as client:
+        refused = refusal(client.sync)
+    assert refused.errcode == "M_UNKNOWN_TOKEN" and refused.response_body["soft_logout"]
     Client.login(survivor.port, anna.user).create_room()
 
 

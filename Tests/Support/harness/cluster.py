@@ -118,3 +118,8 @@ class Cluster:
                     place = (one["last_index"], one["term"])
                     leaders[place] = node
         return leaders[max(leaders)]
+
+
+def admit_clients(node):
+    """Removes the IP rules with which a quorum loss recovery refuses all clients."""
+    node.cli("access", "remove", "0.0.0.0/0", "::/0")

@@ -20,11 +20,11 @@ class HowTo:
         assert command.startswith(beginning), f"the page continues with `{command}`"
         return command, output
 
-    def run(self, node, beginning):
-        """Runs the next command on `node`, checks its output against the page, and returns the output."""
+    def run(self, node, beginning, *options):
+        """Runs the next command with `options` on `node`, checks its output against the page, and returns the output."""
         command, expected = self.take(f"warbler {beginning}")
         words = [str(self.placeholders.get(word, word)) for word in shlex.split(command)[1:]]
-        output = node.cli(*words, timeout=180).stdout
+        output = node.cli(*words, *options, timeout=180).stdout
         for line in filter(str.strip, expected.splitlines()):
             pattern = ".*".join(re.escape(part) for part in " ".join(line.split()).split("…"))
             assert re.search(pattern, " ".join(output.split())), f"`{command}` did not print `{line}`:\n{output}"

@@ -39,8 +39,13 @@ package struct ClusterRecovery: Sendable {
         "The server keys were replaced, and all sessions have ended. Continue with "
         + "`warbler guide RespondToStolenNode`."
     private static let lossNotice =
-        "Before users connect, repeat the locks and other revocations that this node has missed. "
-        + "See \"After a forced recovery\" in `warbler guide RecoverFromQuorumLoss`."
+        "All users are signed out, and the server refuses all clients. First repeat the locks and "
+        + "other revocations that this node has missed. Then admit clients with "
+        + "`warbler access remove 0.0.0.0/0 ::/0`. See \"Admit the clients\" in "
+        + "`warbler guide RecoverFromQuorumLoss`."
+    private static let signOutNotice =
+        "All users will be signed out, and clients will be refused until you admit them. "
+    private static let keepNotice = "Users will stay signed in, even if their sign-out was lost. "
     private static let theftNotice =
         "If a node was stolen, use --compromised, even if you have already replaced the keys. "
 
@@ -50,6 +55,9 @@ package struct ClusterRecovery: Sendable {
         _ request: RecoverRequest,
         _ progress: (JSONValue) -> Void
     ) throws(AdminFailure) -> ClusterRecoverResponse {
+        guard !request.keepSessions || !request.force && !request.compromised else {
+            throw .badArgument("--keep-sessions cannot be used with --force or --compromised.")
+        }
         try checkMajorityIsLost()
         guard !request.compromised || node.featureLevel >= .integrations else {
             throw .badArgument(
@@ -76,7 +84,9 @@ package struct ClusterRecovery: Sendable {
                     by: view.links,
                     keys: &keys
                 )
-                survivor.partitionsWithGaps = outdatedPartitions(status, isForced: request.force)
+                survivor.partitionsWithGaps =
+                    request.keepSessions
+                    ? partitionsOfLostRegions(status) : Set(node.map.all).union([.control])
                 return try run(&survivor, request, status.groups, progress)
             }
             if let result {
@@ -108,14 +118,18 @@ package struct ClusterRecovery: Sendable {
             let options =
                 request.compromised
                 ? "--yes." : "--yes, and with either --compromised or --not-compromised."
+            let sentences: [String] = [
+                isAhead ? "The cluster's clock is ahead of this machine's clock. " : "",
+                "This was a dry run. Writes after \(utc(completeTime)) may be lost, ",
+                "and the other nodes will be removed permanently. ",
+                request.keepSessions ? Self.keepNotice : Self.signOutNotice,
+                replacesKeys ? Self.replacementNotice : Self.theftNotice,
+                obstacle?.message ?? "To proceed, repeat the command with \(options)",
+            ]
             return ClusterRecoverResponse(
                 completeUntil: Int64(completeTime.milliseconds),
                 partitions: rows,
-                nextStep: (isAhead ? "The cluster's clock is ahead of this machine's clock. " : "")
-                    + "This was a dry run. Writes after \(utc(completeTime)) may be lost, "
-                    + "and the other nodes will be removed permanently. "
-                    + (replacesKeys ? Self.replacementNotice : Self.theftNotice)
-                    + (obstacle?.message ?? "To proceed, repeat the command with \(options)")
+                nextStep: sentences.joined()
             )
         }
         if let obstacle { throw obstacle }
@@ -160,7 +174,8 @@ package struct ClusterRecovery: Sendable {
         isComplete = true
         try files.auditSpool.move(to: seal) { try RecoveredDirectory.commit(in: directory) }
         let steps =
-            (request.force ? [Self.lossNotice] : []) + (replacesKeys ? [Self.replacedNotice] : [])
+            (request.keepSessions ? [] : [Self.lossNotice])
+            + (replacesKeys ? [Self.replacedNotice] : [])
         return ClusterRecoverResponse(
             completeUntil: Int64(completeTime.milliseconds),
             nextStep: steps.isEmpty ? nil : steps.joined(separator: " "),
@@ -174,11 +189,9 @@ package struct ClusterRecovery: Sendable {
         node.featureLevel >= .integrations && backups.unverified != nil
     }
 
-    /// Returns the partitions that the lost nodes may have changed for a long time while they were
-    /// cut off. Those of a lost region other than the home region always count. The others count
-    /// only if the evidence of such a cut is ignored.
-    private func outdatedPartitions(_ status: ClusterStatus, isForced: Bool) -> Set<PartitionID> {
-        if isForced { return Set(node.map.all).union([.control]) }
+    /// Returns the partitions of the lost regions other than the home region. Such a region keeps
+    /// working while it is cut off, and leaves no evidence of that in a backup.
+    private func partitionsOfLostRegions(_ status: ClusterStatus) -> Set<PartitionID> {
         let topology = node.topology
         return Set(node.map.all).filter { partition in
             guard topology.goal(of: partition) == .zone, !topology.followsControl(partition),
@@ -242,7 +255,7 @@ package struct ClusterRecovery: Sendable {
         return AdminFailure(
             .clusterSplit,
             evidence + " If you are sure that the other nodes are switched off, and you accept "
-                + "the loss of their newer data, add --force, which also signs out all users."
+                + "the loss of their newer data, add --force."
         )
     }
 

@@ -329,13 +329,13 @@ struct RestoredLogs {
             .mapValues { numbersFloor(at: $0.lastIndex.next) }
         for partition in logs.keys.sorted() {
             let hasGaps = partitionsWithGaps.contains(partition)
-            // A recovery from quorum loss has gaps only in the partitions of lost regions.
+            // In a recovery from quorum loss, the missing entries are those at the end of a log.
             let isLost = stalledPartitions.contains(partition) || (hasGaps && agreed != nil)
-            var facts = changes.facts(of: partition, hasGaps: hasGaps || isLost)
-            if isLost {
-                let time = max(restored.at, manifest.clock.wallTime)
-                facts += changes.factsAfterRegionLoss(of: partition, at: time)
-            }
+            var facts = changes.facts(
+                of: partition,
+                hasGaps: hasGaps && agreed == nil,
+                lostAt: isLost ? max(restored.at, manifest.clock.wallTime) : nil
+            )
             if partition == .control {
                 // The old nodes belong to the previous cluster. Their IDs are not reused.
                 facts = (1...manifest.lastNode.raw).map {
@@ -344,6 +344,8 @@ struct RestoredLogs {
                     )
                 }
                 facts.append(.clusterRestored(restored))
+                // A user whose lock was lost could otherwise sign in before the lock is repeated.
+                if hasGaps, agreed != nil { changes.denyAllAddresses() }
                 facts += changes.controlFacts(
                     pausingIntegrations: partitionsWithGaps.contains(.control)
                         || serverKeys.areStolen,

@@ -348,6 +348,10 @@ struct ClusterRecover: ParsableCommand {
             as before-recovery-* in the data directory. The other nodes cannot return with their \
             old data; add them as new nodes with `warbler cluster add`.
 
+            The node may have missed sign-outs and locks. The recovery therefore signs out all \
+            users, pauses the integrations, and refuses all clients until you admit them. See \
+            `warbler guide RecoverFromQuorumLoss`.
+
             With --region, the cluster instead removes only the nodes of that region, and restarts \
             the region's partitions from the surviving copies. The other regions keep serving. \
             The recovery continues if the command is interrupted; repeat the command to follow it. \
@@ -360,8 +364,10 @@ struct ClusterRecover: ParsableCommand {
     )
     var region: String?
     @Flag(help: "Perform the recovery, which cannot be undone.") var yes = false
-    @Flag(help: "Recover although the unreachable nodes ran later, and sign out all users.")
+    @Flag(help: "Recover although the unreachable nodes ran later.")
     var force = false
+    @Flag(help: "Sign out no user and admit clients at once. A lost sign-out or lock is undone.")
+    var keepSessions = false
     @Flag(help: "Replace the server keys before serving clients. Use this if a node was stolen.")
     var compromised = false
     @Flag(help: "Confirm that no node was stolen.")
@@ -370,8 +376,9 @@ struct ClusterRecover: ParsableCommand {
 
     func validate() throws {
         try require(
-            region == nil || !force && !compromised && !notCompromised,
-            "--force, --compromised and --not-compromised cannot be used with --region."
+            region == nil || ![force, keepSessions, compromised, notCompromised].contains(true),
+            "--force, --keep-sessions, --compromised and --not-compromised cannot be used with "
+                + "--region."
         )
         try require(
             !(compromised && notCompromised),
@@ -390,7 +397,12 @@ struct ClusterRecover: ParsableCommand {
             let request = RegionRecoverRequest(region: region, confirm: yes)
             return node.show(try node.call(\.clusterRecoverRegion, request))
         }
-        let request = RecoverRequest(confirm: yes, force: force, compromised: compromised)
+        let request = RecoverRequest(
+            confirm: yes,
+            force: force,
+            compromised: compromised,
+            keepSessions: keepSessions
+        )
         let response = try node.call(\.clusterRecover, request)
         guard yes else { return node.show(response) }
         try node.awaitStart()

@@ -533,6 +533,6 @@ package struct CommandCatalogue: Sendable {
         variant: .init(flag: "confirm", action: .exportData, audit: .repair))
     package let clusterRecover = AdminCommand<RecoverRequest, ClusterRecoverResponse>(
         "cluster.recover", .exportData, .onlyVariant(Text("Recover from quorum loss")),
-        effect: .destroysContent(),
+        effect: .destroysContent(), audited: ["force", "compromised", "keep_sessions"],
         variant: .init(flag: "confirm", action: .exportData, audit: .repair))
 }

@@ -361,7 +361,10 @@ package struct RecoverRequest: Codable, Sendable {
     package let force: Bool
     /// Whether to replace the server keys before the recovered node serves clients.
     package let compromised: Bool
-    package init(confirm: Bool = false, force: Bool = false, compromised: Bool = false) {
+    /// Whether to keep the sessions and admit clients at once, although revocations may be lost.
+    package let keepSessions: Bool
+    package init(confirm: Bool, force: Bool, compromised: Bool, keepSessions: Bool) {
         (self.confirm, self.force, self.compromised) = (confirm, force, compromised)
+        self.keepSessions = keepSessions
     }
 }

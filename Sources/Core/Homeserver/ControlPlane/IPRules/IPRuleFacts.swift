@@ -55,6 +55,15 @@ struct RestoredIPRules: Sendable {
 
     mutating func recordLater(_ change: IPRulesChanged) { latest[change.list.scope] = change.list }
 
+    /// Adds all addresses to the denylist of the scope that applies to every request.
+    mutating func denyAll() {
+        let scope = IPRuleScope()
+        let all = Networks(["0.0.0.0/0", "::/0"].compactMap { IPNetwork($0) })
+        latest[scope] = (latest[scope] ?? IPRuleSet(scope)).narrowed(
+            by: IPRuleSet(scope, denied: all)
+        )
+    }
+
     var facts: [Fact] {
         latest.values.sorted { $0.scope.name < $1.scope.name }.map {
             .ipRulesChanged(IPRulesChanged(atRestorePoint[$0.scope]?.narrowed(by: $0) ?? $0))

@@ -392,8 +392,8 @@ package struct RestoredChanges {
         return erased
     }
 
-    /// Appends the kept changes of rooms. They must follow `facts(of:hasGaps:)`, so that a kept legal
-    /// hold preserves what a kept redaction removes.
+    /// Appends the kept changes of rooms. They must follow a partition's other facts, so that a kept
+    /// legal hold preserves what a kept redaction removes.
     ///
     /// - Parameter append: Appends one log entry to a partition, and returns its index.
     package func appendRoomEntries(
@@ -422,9 +422,17 @@ package struct RestoredChanges {
     /// Returns the facts to append to a partition that stores accounts and rooms.
     ///
     /// - Parameter hasGaps: Whether entries of the partition are missing, which ends all its sessions.
-    package func facts(of partition: PartitionID, hasGaps: Bool) -> [Fact] {
+    /// - Parameter lostAt: The current time if the partition's nodes may have continued without this
+    ///   copy. It ends all sessions with a soft logout, and revokes the app passwords.
+    package func facts(
+        of partition: PartitionID,
+        hasGaps: Bool,
+        lostAt time: WallTime? = nil
+    ) -> [Fact] {
         var restored = sessions[partition] ?? RestoredSessions()
-        if hasGaps { restored.endAll() }
+        if hasGaps || time != nil {
+            restored.endAll(keepingDevices: !hasGaps && level >= SessionsEnded.introduced)
+        }
         let holds = (laterHolds[partition] ?? [:]).sorted { $0.key < $1.key }
         let erased = erasedAccounts(in: [restored]).keys.sorted()
         var facts = restored.finish(deactivating: erased)
@@ -432,26 +440,24 @@ package struct RestoredChanges {
         facts += (laterQuarantines[partition] ?? []).sorted().map {
             Fact.mediaQuarantined(MediaQuarantined(mediaID: $0.raw, isQuarantined: true))
         }
-        return facts + pendingLockFacts(of: partition)
+        facts += pendingLockFacts(of: partition)
+        guard let time, level >= SessionsEnded.introduced else { return facts }
+        // The time is larger than any password version that the lost entries have counted up to.
+        return facts
+            + restored.accounts.keys.sorted().map { user in
+                .sessionsEnded(
+                    SessionsEnded(
+                        userID: user,
+                        deviceIDs: restored.devices[user, default: []].sorted(),
+                        passwordVersion: time.milliseconds,
+                        at: time
+                    )
+                )
+            }
     }
 
-    /// Returns the facts that end the browser sessions and app passwords in a partition of a lost
-    /// region, which may have revoked them. They must follow `facts(of:hasGaps:)`.
-    package func factsAfterRegionLoss(of partition: PartitionID, at time: WallTime) -> [Fact] {
-        guard level >= SessionsEnded.introduced else { return [] }
-        let users = sessions[partition]?.accounts.keys.sorted() ?? []
-        // The time is larger than any password version that the lost entries have counted up to.
-        return users.map {
-            .sessionsEnded(
-                SessionsEnded(
-                    userID: $0,
-                    deviceIDs: [],
-                    passwordVersion: time.milliseconds,
-                    at: time
-                )
-            )
-        }
-    }
+    /// Makes the server refuse all clients until an administrator changes the IP rules.
+    package mutating func denyAllAddresses() { ipRules.denyAll() }
 
     private func pendingLockFacts(of queue: PartitionID) -> [Fact] {
         queuedLocks[queue, default: []].subtracting(receivedLocks).sorted { $0.time < $1.time }

@@ -9,7 +9,7 @@ import Projections
 /// later facts.
 struct RestoredSessions {
     /// The devices that are logged in at the restore point.
-    private var devices: [UserID: Set<DeviceID>] = [:]
+    private(set) var devices: [UserID: Set<DeviceID>] = [:]
     /// The accounts that exist at the restore point.
     private(set) var accounts: [UserID: AccountRow] = [:]
     /// The names that belong to another account in some later timeline.
@@ -333,8 +333,12 @@ struct RestoredSessions {
     }
 
     /// Ends every session, because it is unknown which ones were revoked.
-    mutating func endAll() {
-        for (user, ids) in devices { for id in ids { signOut(id, of: user) } }
+    ///
+    /// - Parameter keepingDevices: Whether the caller ends the devices' sessions with a soft logout.
+    mutating func endAll(keepingDevices: Bool) {
+        for (user, ids) in devices where !keepingDevices {
+            for id in ids { signOut(id, of: user) }
+        }
         for user in cliUsers { endCLILogins(of: user) }
         for user in openIDUsers { revokeOpenIDTokens(of: user) }
     }
