@@ -2,6 +2,7 @@
 
 import json
 import subprocess
+from contextlib import contextmanager
 
 import pytest
 
@@ -76,27 +77,15 @@ def _upgrade_all(cluster, traffic):
         assert {one: _snapshots(one) for one in snapshots} == snapshots
 
 
-@pytest.mark.serial
-@pytest.mark.timeout(900)
-def test_upgrade_rollback_and_finalization_do_not_disturb_clients(context):
-    cluster = Cluster(context, 3, SETTINGS)
+@contextmanager
+def _undisturbed_traffic(context, cluster):
+    """Starts a backup and clients behind a load balancer. Afterwards, checks the clients' results and the replicas."""
     nodes = cluster.running()
-    key = context.scratch / "recovery"
-    nodes[0].cli("backup", "start", str(context.scratch / "target"), "--recovery-file", str(key))
+    nodes[0].cli("backup", "start", str(context.scratch / "target"), "--recovery-file", str(context.scratch / "recovery"))
     with Balancer(context, nodes, free_port()) as balancer:
         eventually(balancer.responds, "the load balancer forwards requests")
         traffic = Traffic(balancer.port, RATE)
-        _wait_for_truncation(cluster)
-
-        _upgrade_all(cluster, traffic)
-        for node in reversed(nodes):
-            _replace(node, Release.CURRENT)
-        wait_for_upgrade(cluster, state="none", feature_level=2, snapshots_paused=False)
-        _wait_for_truncation(cluster)
-
-        _upgrade_all(cluster, traffic)
-        _finalize(cluster)
-        _check_marker_works(traffic.clients[0], cluster)
+        yield traffic
         _wait_for_truncation(cluster)
         traffic.finish([node.port for node in nodes])
     context.note(traffic.summary())
@@ -107,14 +96,28 @@ def test_upgrade_rollback_and_finalization_do_not_disturb_clients(context):
 
 @pytest.mark.serial
 @pytest.mark.timeout(900)
+def test_upgrade_rollback_and_finalization_do_not_disturb_clients(context):
+    cluster = Cluster(context, 3, SETTINGS)
+    with _undisturbed_traffic(context, cluster) as traffic:
+        _wait_for_truncation(cluster)
+
+        _upgrade_all(cluster, traffic)
+        for node in reversed(cluster.running()):
+            _replace(node, Release.CURRENT)
+        wait_for_upgrade(cluster, state="none", feature_level=2, snapshots_paused=False)
+        _wait_for_truncation(cluster)
+
+        _upgrade_all(cluster, traffic)
+        _finalize(cluster)
+        _check_marker_works(traffic.clients[0], cluster)
+
+
+@pytest.mark.serial
+@pytest.mark.timeout(900)
 def test_upgrade_from_the_previous_release_and_its_rollback_do_not_disturb_clients(context):
     cluster = Cluster(context, 3, SETTINGS, release=Release.PREVIOUS)
     nodes = cluster.running()
-    key = context.scratch / "recovery"
-    nodes[0].cli("backup", "start", str(context.scratch / "target"), "--recovery-file", str(key))
-    with Balancer(context, nodes, free_port()) as balancer:
-        eventually(balancer.responds, "the load balancer forwards requests")
-        traffic = Traffic(balancer.port, RATE)
+    with _undisturbed_traffic(context, cluster):
         for release, state in ((Release.CURRENT, "pending"), (Release.PREVIOUS, "none"), (Release.CURRENT, "pending")):
             # Each release starts from the Raft snapshots of the other.
             _wait_for_truncation(cluster)
@@ -123,13 +126,7 @@ def test_upgrade_from_the_previous_release_and_its_rollback_do_not_disturb_clien
             wait_for_upgrade(cluster, state=state, feature_level=1)
         nodes[0].cli("cluster", "finalize")
         wait_for_upgrade(cluster, state="none", feature_level=2)
-        _wait_for_truncation(cluster)
-        traffic.finish([node.port for node in nodes])
-    context.note(traffic.summary())
-    assert traffic.achieved_rate > 0.95 * RATE
-    for node in nodes:
-        node.cli("rebuild", timeout=180)
-    nodes[0].cli("backup", "drill", "--recovery-file", str(key), timeout=300)
+    nodes[0].cli("backup", "drill", "--recovery-file", str(context.scratch / "recovery"), timeout=300)
 
 
 @pytest.mark.ci
