@@ -154,6 +154,7 @@ def test_recovery_does_not_undo_the_revocations_that_the_survivor_missed(context
         cluster = Cluster(context, 3, FEW)
     node, survivor, other = cluster.nodes.values()
     anna, bert = (Client.register(survivor.port, name) for name in ("anna", "bert"))
+    cluster.token("leaked")
     node.cli("access", "deny", "192.0.2.0/24")
     rules = survivor.cli("access", "list").stdout
     if has_backup:
@@ -162,6 +163,7 @@ def test_recovery_does_not_undo_the_revocations_that_the_survivor_missed(context
     cluster.wait_until(lambda status: has_lost_one_of_three(status) and status["quorum"] == "yes", node)
     node.cli("user", "logout", "anna")
     node.cli("user", "lock", "bert")
+    node.cli("cluster", "token", "revoke", "leaked")
     if has_backup:
         wait_for_backup(node)
     node.kill()
@@ -177,6 +179,7 @@ def test_recovery_does_not_undo_the_revocations_that_the_survivor_missed(context
         assert "cannot be used with --force" in survivor.cli(*recover, "--keep-sessions", check=False).stderr
     assert "repeat the locks" in survivor.cli(*recover, timeout=120).stdout
     assert _keys(survivor)["compromised_generations"] == 0
+    assert "leaked" not in survivor.cli("cluster", "token", "list").stdout
     assert refusal(Client.login, survivor.port, bert.user).status == 403
     survivor.cli("user", "lock", "bert")
     admit_clients(survivor)

@@ -206,7 +206,7 @@ struct RestoreRuleTests {
     func nothingAppended() {
         let rules = [
             "undo", "undoAccount", "undoRoom", "undoFinalization", "stopBackups", "keepAuditLog",
-            "keepKeys", "followRoom", "undoReactivation",
+            "keepKeys", "followRoom", "undoReactivation", "revokeJoinToken",
         ]
         for rule in rules {
             let facts = GoldenFact.all.map(\.fact).filter { name(of: $0.restoreRule) == rule }
@@ -321,6 +321,15 @@ struct RestoreRuleTests {
         let before = [Fact.backupPlanSet(BackupPlanSet(target: "/b", plan: plan)), level]
         let stopped = Fact.backupPlanSet(BackupPlanSet(target: "/b", plan: nil))
         #expect(appended(before: before, later: []) == [level, stopped])
+    }
+
+    @Test("A join token that is unused at the restore point is revoked")
+    func joinTokens() {
+        let token = JoinToken(hash: [9], expiresAt: 1)
+        let created = Fact.joinTokenSet(JoinTokenSet(name: "n4", token: token))
+        let revoked = Fact.joinTokenSet(JoinTokenSet(name: "n4", token: nil))
+        #expect(appended(before: [created], later: []) == [revoked])
+        #expect(appended(before: [created, revoked], later: []) == [])
     }
 
     @Test("The owners of revived keys are reported")

@@ -4,7 +4,7 @@ package import Primitives
 package struct JoinTokenSet: FactPayload {
     package static var kind: UInt8 { 91 }
     package static var introduced: FeatureLevel { .first }
-    package var restoreRule: RestoreRule { .undo }
+    package var restoreRule: RestoreRule { .revokeJoinToken(self) }
     /// The name of the node that the token is for.
     package var name: String
     /// The token, or nil to delete it.

@@ -40,6 +40,10 @@ extension Fact {
             guard let target = key.last() else { return nil }
             let plan = try BackupPlanRow(Array(value)).plan
             self = .backupPlanSet(BackupPlanSet(target: target, plan: plan))
+        case .joinToken:
+            guard let name = key.last() else { return nil }
+            let token = try JoinTokenRow(Array(value)).token
+            self = .joinTokenSet(JoinTokenSet(name: name, token: token))
         case .featureLevel:
             // A longer key records the initial level, which never changes.
             guard key.rest().isEmpty else { return nil }

@@ -56,6 +56,8 @@ package enum RestoreRule: Sendable {
     case keepQuarantine(MediaQuarantined)
     /// Every backup target is stopped until an administrator starts it again.
     case stopBackups(BackupPlanSet)
+    /// Every join token is revoked, because its use or its revocation may have been lost.
+    case revokeJoinToken(JoinTokenSet)
 
     case sessions(Sessions)
     case media(Media)

@@ -42,6 +42,7 @@ package struct RestoredChanges {
     private var policies = RestoredPolicies()
     private var integrations = RestoredIntegrations()
     private var backupTargets: Set<ByteString> = []
+    private var joinTokens: [ByteString: JoinToken] = [:]
     /// The discarded facts of the control partition, which a later Raft snapshot must not repeat.
     private var discardedControlFacts: Set<Fact> = []
     /// The deletions that did not happen, because a later Raft snapshot contains their rows.
@@ -133,6 +134,7 @@ package struct RestoredChanges {
         case .narrowPolicy(let row): policies.atRestorePoint[row.name] = row
         case .keepIntegration(let change): integrations.recordRestored(change)
         case .stopBackups(let plan): backupTargets.insert(ByteString(plan.target))
+        case .revokeJoinToken(let change): joinTokens[ByteString(change.name)] = change.token
         case .sessions(let rule): sessions[partition, default: .init()].recordRestored(rule)
         case .undo, .keepQuarantine, .keepAuditLog, .keepKeys, .keepAgentsStopped, .keepHold,
             .keepHeldLocks, .keepPendingLock, .dropLaterHold, .media, .outbox:
@@ -341,7 +343,7 @@ package struct RestoredChanges {
                 laterQuarantines[partition]?.remove(ByteString(change.mediaID))
             }
         case .undo, .keepAuditLog, .keepKeys, .undoRoom, .undoFinalization, .stopBackups,
-            .keepModeration, .followRoom, .media, .outbox:
+            .revokeJoinToken, .keepModeration, .followRoom, .media, .outbox:
             break
         }
     }
@@ -481,6 +483,9 @@ package struct RestoredChanges {
         if pausingExpiry { facts.append(.expiryPauseSet(ExpiryPauseSet(isPaused: true))) }
         facts += backupTargets.sorted().map {
             Fact.backupPlanSet(BackupPlanSet(target: $0.raw, plan: nil))
+        }
+        facts += joinTokens.keys.sorted().map {
+            Fact.joinTokenSet(JoinTokenSet(name: $0.raw, token: nil))
         }
         return facts
     }
