@@ -62,11 +62,11 @@ package final class ApprovalMonitor: @unchecked Sendable {
                 guard let pending = try await roles.approvals().first(where: { $0.id == id })
                 else { return false }
                 // A point-in-time restore can undo the membership for which a hold deferred it.
+                // A recovery can lose the hold itself, and refuses clients until it is repeated.
                 let reading = roles.gateway.reading
-                if try await reading.latestRetention().isPaused,
-                    try await !reading.legalHolds().holds.isEmpty
-                {
-                    return true
+                if try await reading.latestRetention().isPaused {
+                    if try await reading.latestIPRules().deniesAll { return true }
+                    if try await !reading.legalHolds().holds.isEmpty { return true }
                 }
                 try await roles.resume(pending)
                 return false

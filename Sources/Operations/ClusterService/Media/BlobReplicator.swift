@@ -473,13 +473,16 @@ package final class BlobReplicator: @unchecked Sendable {
         guard let commands = commands.withLock({ $0 }) else { return }
         let led = node.partitions().filter(\.isLeader).map(\.partition)
             .filter(node.accountPartitions.contains)
-        guard !led.isEmpty else { return }
+        // A restore can lose the legal hold or the event for which a file was kept.
+        guard !led.isEmpty, (try? node.view().reader(.control).isExpiryPaused()) == false else {
+            return
+        }
         // Finding the avatars reads all rooms, so it is done once. If it fails, no age limit
         // applies, but the media of erased users is still deleted.
         var roomAvatars: Set<ByteString> = []
         var cutoff: WallTime?
         run.attempt {
-            guard keepDays > 0, try !node.view().reader(.control).isExpiryPaused() else { return }
+            guard keepDays > 0 else { return }
             roomAvatars = try commands.waiting {
                 try await MediaRemoval(commands).roomAvatars()
             }

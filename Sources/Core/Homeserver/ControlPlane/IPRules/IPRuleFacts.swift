@@ -58,9 +58,8 @@ struct RestoredIPRules: Sendable {
     /// Adds all addresses to the denylist of the scope that applies to every request.
     mutating func denyAll() {
         let scope = IPRuleScope()
-        let all = Networks(["0.0.0.0/0", "::/0"].compactMap { IPNetwork($0) })
         latest[scope] = (latest[scope] ?? IPRuleSet(scope)).narrowed(
-            by: IPRuleSet(scope, denied: all)
+            by: IPRuleSet(scope, denied: .everything)
         )
     }
 

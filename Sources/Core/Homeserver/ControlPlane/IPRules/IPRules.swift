@@ -143,6 +143,11 @@ package struct IPRules: Sendable, Hashable {
 
     package var isEmpty: Bool { permanent.isEmpty && pending == nil }
 
+    /// Whether every request is denied, as it is after a quorum loss recovery.
+    package var deniesAll: Bool {
+        Networks.everything.all.allSatisfy(self[IPRuleScope()].denied.contains)
+    }
+
     package subscript(scope: IPRuleScope) -> IPRuleSet {
         permanent.first { $0.scope == scope } ?? IPRuleSet(scope)
     }

@@ -23,6 +23,11 @@ package struct Networks: Sendable, Hashable {
     /// The networks that no other network contains, which are therefore disjoint.
     private let outermost: [IPNetwork]
 
+    /// All IPv4 and IPv6 addresses.
+    static var everything: Networks {
+        Networks(["0.0.0.0/0", "::/0"].compactMap { IPNetwork($0) })
+    }
+
     package init(_ networks: [IPNetwork] = []) {
         var (all, outermost) = ([IPNetwork](), [IPNetwork]())
         for network in networks.sorted() where network != all.last {
