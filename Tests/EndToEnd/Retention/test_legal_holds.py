@@ -265,8 +265,9 @@ def test_restore_keeps_the_purges_and_erasures_that_a_hold_deferred(context):
 
 
 @pytest.mark.timeout(300)
-def test_erasure_of_a_non_member_keeps_only_the_held_files(context, tmp_path):
-    old, _ = _backed_up_node(context)
+@pytest.mark.parametrize("has_gap", [False, True])
+def test_erasure_of_a_non_member_keeps_only_the_held_files(context, tmp_path, has_gap):
+    old, start = _backed_up_node(context, expiry_interval_seconds=1, **{"snapshot_interval_seconds": 1} if has_gap else {})
     anna, bert = (Client.register(old.port, name) for name in ("anna", "bert"))
     room, other = anna.create_room(), bert.create_room(preset="public_chat")
     anna.join(other)
@@ -277,6 +278,10 @@ def test_erasure_of_a_non_member_keeps_only_the_held_files(context, tmp_path):
     old.cli("hold", "place", room)
     anna.send(room, "2", after)
     moment = take_restore_point()
+    if has_gap:
+        anna.send(room, "3", "after the restore point")
+        wait_for_backup(old)
+        old.cli("backup", "stop", start[2])
     assert cli_json(old, "user", "deactivate", "bert", "--erase", "--yes")["erasure"] != DEFERRED
     wait_for_audit_entry(old, action="hold.retain-files")
 
@@ -284,9 +289,9 @@ def test_erasure_of_a_non_member_keeps_only_the_held_files(context, tmp_path):
         return {file["uri"]: file["quarantined"] for file in cli_json(node, "media", "list", "bert")["files"]}
 
     def check(node, export):
-        with anna.clone(node.port) as reader:
+        with Client.login(node.port, "anna") as reader:
             assert _content(reader, other, event) == {}
-            assert stored(node) == {before: True, after: True}
+            assert stored(node).items() >= {(before, True), (after, True)}
             assert cli_json(node, "hold", "export", room, str(export))["missing_files"] == []
             for uri in (before, after):
                 assert (export / "files" / uri[-24:]).read_bytes() == files[uri]
@@ -295,10 +300,13 @@ def test_erasure_of_a_non_member_keeps_only_the_held_files(context, tmp_path):
                     media.download(reader, uri.removeprefix("mxc://"))
 
     check(old, tmp_path / "held")
+    assert stored(old).keys() == {before, after}
+    if has_gap:
+        await_snapshots(old, 60)
+        old.cli(*start)
     # The restore point precedes the erasure, which stays in effect.
     new = _restored(context, old, moment)
     check(new, tmp_path / "restored")
     new.cli("hold", "lift", room, "--yes")
     new.cli("retention", "resume")
-    restart_all([new], ahead(context, 0, uptime_speed=3_600))
-    eventually(lambda: not stored(new), "the files are removed after the hold is lifted", 60)
+    eventually(lambda: not stored(new), "the files are removed after the hold is lifted", 90)
