@@ -181,8 +181,10 @@ def test_recovery_does_not_undo_the_revocations_that_the_survivor_missed(context
     assert _keys(survivor)["compromised_generations"] == 0
     assert "leaked" not in survivor.cli("cluster", "token", "list").stdout
     assert refusal(Client.login, survivor.port, bert.user).status == 403
+    assert "refuse all clients" in survivor.cli("status").stdout
     survivor.cli("user", "lock", "bert")
     admit_clients(survivor)
+    assert "refuse all clients" not in survivor.cli("status").stdout
     assert "192.0.2.0/24" in rules and survivor.cli("access", "list").stdout == rules
     assert refusal(Client.login, survivor.port, bert.user).errcode == "M_USER_LOCKED"
     with anna.clone() as client:

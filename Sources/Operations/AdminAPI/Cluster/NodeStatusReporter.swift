@@ -82,6 +82,7 @@ package struct NodeStatusReporter: Sendable {
             }
         }
         if !failed.isEmpty { status.failedSnapshots = failed }
+        let ipRules = try? node.view().reader(.control).ipRules()
         status.node = .init(
             version: BuildInfo.version,
             serverName: node.serverName,
@@ -96,7 +97,8 @@ package struct NodeStatusReporter: Sendable {
             disk: diskFigures,
             media: blobReplicator.statistics,
             keys: try keyFigures(),
-            security: SecurityStatus(policies.current.configuration, thumbnails: thumbnails).report,
+            security: SecurityStatus(policies.current.configuration, thumbnails: thumbnails)
+                .report(deniesAllAddresses: ipRules?.deniesAll == true),
             ldap: providerSync?.statusText,
             partitions: partitions
         )

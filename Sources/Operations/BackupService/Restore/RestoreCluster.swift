@@ -274,9 +274,9 @@ package struct RestoreCluster {
         if written.pausesExpiry {
             writeError(
                 """
-                Note: message expiry is paused. Check the retention settings and legal holds, and \
-                then run `warbler retention resume`. While any room is held, the erasures in \
-                `warbler approval list` wait for that command too.
+                Note: message expiry and the cleanup of files are paused. Check the retention \
+                settings and legal holds, and then run `warbler retention resume`. While any room \
+                is held, the erasures in `warbler approval list` wait for that command too.
                 """
             )
         }

@@ -17,10 +17,15 @@ package struct SecurityStatus {
     }
 
     /// The `security` section of `warbler status`.
-    package var report: StatusResponse.Security {
+    package func report(deniesAllAddresses: Bool) -> StatusResponse.Security {
         let server = configuration.server
-        let warnings = [configuration.mfaWarning, thumbnailWarning, configuration.testingWarning]
-            .compactMap { $0 }
+        let denial =
+            "The IP rules refuse all clients, as they do after a quorum loss recovery. Repeat the "
+            + "lost locks, and then run `warbler access remove 0.0.0.0/0 ::/0`."
+        let warnings = [
+            deniesAllAddresses ? denial : nil, configuration.mfaWarning, thumbnailWarning,
+            configuration.testingWarning,
+        ].compactMap { $0 }
         return .init(
             mfaRequiredFor: configuration.effectiveSecondFactorPolicy.rawValue,
             loginPage: configuration.oauthDisabledReason == nil,
