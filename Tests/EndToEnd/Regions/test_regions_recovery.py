@@ -181,7 +181,6 @@ def test_lost_region_is_recovered_offline_by_following_the_how_to_page(context, 
     page.run(chosen, "cluster recover")
     complete_until = _dry_run(chosen)["complete_until"] / 1000
     output = page.run(chosen, "cluster recover --yes", "--keep-sessions")
-    page.take("warbler access remove")
     assert time.strftime("%Y-%m-%d %H:%M:%S", time.gmtime(complete_until)) in output
     assert first_sent < complete_until < lost_at
     for room, event, acknowledged_at in server.missing(chosen):
