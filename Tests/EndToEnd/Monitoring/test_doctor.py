@@ -420,7 +420,7 @@ def _(site):
     site.nodes["c"].start()
 
 
-@seed("cluster-quorum", "majority", also=["cluster-nodes", "cluster-redundancy", "backup-running"], table=CLUSTER_SEEDS)
+@seed("cluster-quorum", "quorum this node cannot reach", also=["cluster-nodes", "cluster-redundancy", "backup-running"], table=CLUSTER_SEEDS)
 def _(site):
     others = [site.nodes["b"], site.nodes["c"]]
     for node in others:
