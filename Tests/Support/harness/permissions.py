@@ -17,7 +17,7 @@ PERMISSIONS = {
     "alerts.manage":    ("✓ ✓ ✓ - - -", "alert silence, alert unsilence, alert test, email test"),
     "backups.stop":     ("✓ - - - - -", "backup stop, backup preview, backup keep"),
     "data.export":      ("- - - - - -", "backup start, snapshot export, cluster add, cluster recover, log accept-loss, "
-                                        "cluster recover-region, media store add, media store remove, "
+                                        "cluster recover-region, media store add, media store remove, archive import, "
                                         "keys rotate-root, keys rotate-join-secret, backup note-drill, backup fetch-files, messages sample"),
     "users.read":       ("✓ ✓ - - ✓ ✓", "user list, user show, rollout status, invitation list, email status, ldap check, group list, group show, group status"),
     "users.support":    ("✓ ✓ - - - ✓", "user unlock, user logout, user reset-password, user recover, user recover-password, user recover-mfa"),
