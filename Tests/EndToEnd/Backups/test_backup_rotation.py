@@ -103,7 +103,7 @@ def test_backup_advances_while_the_base_backup_after_a_theft_is_incomplete(conte
         sent, messages = time.time() * 1_000, read_messages(anna, room)
         status = eventually(
             lambda: backup_status(node)["targets"][0], "the backup advances", 60,
-            until=lambda one: one.get("restorable_until", 0) > sent,
+            until=lambda one: (one.get("restorable_until") or 0) > sent,
         )  # fmt: skip
         assert status["new_base_bytes"] == 0 and not status["healthy"]
         new = _restored(context, theft, old_key, target, has_stolen_signature=True)
@@ -132,7 +132,7 @@ def test_restore_warns_if_a_thief_has_put_back_a_pinned_manifest_from_after_the_
     obstacle = block_next_base_backup(target)
     node.cli("keys", "rotate", "--cluster", "--compromised", "--yes", timeout=120)
     rotated = time.time() * 1_000
-    eventually(lambda: backup_status(node)["targets"][0].get("restorable_until", 0) > rotated, "the backup advances", 60)
+    eventually(lambda: (backup_status(node)["targets"][0].get("restorable_until") or 0) > rotated, "the backup advances", 60)
     node.stop()
     copy = shutil.copytree(target, context.scratch / "copy")
     obstacle.rmdir()

@@ -124,7 +124,7 @@ def test_quorum_loss_recovery_does_not_trust_keys_whose_replacement_the_survivor
     node.cli("keys", "rotate", "--cluster", "--compromised", "--yes", *options, timeout=120)
     if has_backup:
         rotated = time.time() * 1_000
-        eventually(lambda: backup_status(node)["targets"][0].get("restorable_until", 0) > rotated, "the backup advances", 60)
+        eventually(lambda: (backup_status(node)["targets"][0].get("restorable_until") or 0) > rotated, "the backup advances", 60)
     node.kill()
     other.kill()
     survivor.launch()
