@@ -216,7 +216,7 @@ def test_ban_or_invitation_in_a_held_room_defers_no_erasure(context):
 
 
 @pytest.mark.timeout(300)
-def test_file_of_a_non_member_defers_the_erasure_only_if_posted_before_the_hold(context):
+def test_member_cannot_defer_an_erasure_by_posting_the_file_of_a_non_member(context):
     node = context.node(settings=RETENTION_SETTINGS).start()
     anna, early, late = (Client.register(node.port, name) for name in ("anna", "early", "late"))
     room = anna.create_room()
@@ -226,7 +226,8 @@ def test_file_of_a_non_member_defers_the_erasure_only_if_posted_before_the_hold(
     anna.post(anna.room_path(room, "upgrade"), {"new_version": "11"})
     for user in (early, late):
         erasure = cli_json(node, "user", "deactivate", user.user, "--erase", "--yes")["erasure"]
-        assert (erasure == DEFERRED) == (user is early), user.user
+        assert erasure != DEFERRED, user.user
+        assert [file["quarantined"] for file in cli_json(node, "media", "list", user.user)["files"]] == [True]
 
 
 @pytest.mark.timeout(300)
