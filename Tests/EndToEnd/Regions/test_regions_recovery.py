@@ -11,7 +11,7 @@ import pytest
 from harness.alerts import firing
 from harness.backups import backup_status, control_leader, restore, wait_for_backup
 from harness.browser import Browser
-from harness.cluster import Cluster
+from harness.cluster import Cluster, admit_clients
 from harness.defaults import FEW, PASSWORD
 from harness.eventually import eventually
 from harness.how_to import HowTo
@@ -231,6 +231,7 @@ def test_recovery_during_a_network_partition_is_refused_and_raises_alarms_if_for
     refused = isolated.cli("cluster", "recover", "--yes", "--not-compromised", check=False)
     assert refused.returncode == 1 and "E-CLUSTER-SPLIT" in refused.stderr, refused
     isolated.cli("cluster", "recover", "--yes", "--not-compromised", "--force", timeout=120)
+    admit_clients(isolated)
     assert not any(node.metric("warbler_split_brain") for node in cluster.running())
 
     network.heal()
