@@ -3,6 +3,7 @@
 import random
 import signal
 from collections import Counter
+from contextlib import suppress
 
 import pytest
 
@@ -178,9 +179,14 @@ def test_base_backup_completes_although_no_leader_lasts_long_enough(context):
     key = _start_backup(context, nodes[0], remote)
 
     def terms():
-        return Counter(file.name.split("-")[1] for file in remote.directory.glob("base/*"))
+        counts = Counter()
+        for file in remote.directory.glob("base/*"):
+            # A term's first object can contain only the new entries of the control partition.
+            with suppress(FileNotFoundError):
+                counts[file.name.split("-")[1]] += file.stat().st_size > 100_000
+        return counts
 
-    # A term ends when its third object begins. Three objects hold 7 MiB.
+    # A term ends when its third large object begins. The progress file then lists the first one.
     leader, ended = control_leader(cluster), set()
     while True:
         eventually(
