@@ -48,6 +48,7 @@ extension RestoredLogs {
         try copy(later: &later, of: reader)
         mayLackHolds = reader.isSnapshotFile
         audit.problem = later == nil ? reader.auditError : later?.auditError
+        laterFacts = changes.retainedFiles
         laterFacts.merge(reader.laterFileChanges) { $0 + $1 }
         for fact in laterFacts.values.joined() { changes.require(fact.requiredLevel) }
         try reportLaterChanges()

@@ -71,8 +71,6 @@ struct RestoredLogs {
     var stalledPartitions: [PartitionID] = []
     /// The changes of uploaded files to append to each partition.
     var laterFacts: [PartitionID: [Fact]] = [:]
-    /// The key ID of each account in a later Raft snapshot.
-    private var laterAccountKeys: [UserID: UInt64] = [:]
     /// Whether the administrator chose the restore point.
     var isPointInTime: Bool { changes.isPointInTime }
     /// Whether the source may lack later legal holds.
@@ -237,26 +235,7 @@ struct RestoredLogs {
     /// Collects from a chunk of the newest base backup the legal holds and revocations that were
     /// made in missing entries. The caller must then pass the entries after it to `noteLater`.
     mutating func noteLater(chunk bytes: [UInt8], of partition: PartitionID) throws {
-        try snapshotRows(in: bytes) { table, key, value in
-            var parser = key
-            try changes.recordLater(rowOf: table, &key, value, of: partition)
-            if table == .account, let user = parser.last(as: UserID.self) {
-                laterAccountKeys[user] = try AccountRow(Array(value)).keyID
-            } else if table == .media, let id = parser.last() {
-                recordLater(try MediaRow(Array(value)), of: id, in: partition)
-            }
-        }
-    }
-
-    /// Retains a held file again if its uploader was erased in missing entries, and stays erased.
-    /// A snapshot contains the accounts before the files.
-    private mutating func recordLater(_ row: MediaRow, of id: String, in home: PartitionID) {
-        guard case .stored(let media) = row.content, let keyID = laterAccountKeys[row.userID],
-            !revived.contains(keyID), let used = try? ItemSealer.keyID(of: media.sealed[...]),
-            used.raw != keyID
-        else { return }
-        let fact = HeldFileRetained(userID: row.userID, mediaID: id, sealed: media.sealed)
-        laterFacts[home, default: []].append(.heldFileRetained(fact))
+        try snapshotRows(in: bytes) { try changes.recordLater(rowOf: $0, &$1, $2, of: partition) }
     }
 
     // MARK: Log entries

@@ -14,6 +14,8 @@ package struct RestoredChanges {
     package var revivedKeys: Set<UInt64> = []
     /// The users and rooms that become readable again because of `revivedKeys`.
     package private(set) var revivedOwners: [ByteString] = []
+    /// The facts that retain the held files whose uploaders were erased in missing entries.
+    package private(set) var retainedFiles: [PartitionID: [Fact]] = [:]
     /// The time after which erasures and purges are undone, if the administrator asked for that.
     package var keysTime: WallTime?
     /// Whether the administrator chose the restore point. Only then are the restored events and the
@@ -165,6 +167,8 @@ package struct RestoredChanges {
         if table == .legalHold, let room = key.last(as: RoomID.self) {
             let hold = try LegalHoldRow(Array(value))
             laterHolds[partition, default: [:]][room] = LegalHoldSet(roomID: room, hold: hold)
+        } else if table == .media, let id = key.last() {
+            recordLater(try MediaRow(Array(value)), of: id, in: partition)
         } else if let fact = try Fact(controlRowOf: table, &key, value) {
             if !discardedControlFacts.contains(fact) { keep(fact, of: partition) }
             if case .approvalSet(let change) = fact {
@@ -178,6 +182,16 @@ package struct RestoredChanges {
             try sessions[partition]?.recordLater(rowOf: table, &key, value)
             require(sessions[partition]?.requiredLevel ?? .first)
         }
+    }
+
+    /// Retains a held file again if it has moved under another key, and its uploader stays erased.
+    private mutating func recordLater(_ row: MediaRow, of id: String, in home: PartitionID) {
+        guard case .stored(let media) = row.content,
+            let keyID = sessions[home]?.accounts[row.userID]?.keyID, !revivedKeys.contains(keyID),
+            let used = try? ItemSealer.keyID(of: media.sealed[...]), used.raw != keyID
+        else { return }
+        let fact = HeldFileRetained(userID: row.userID, mediaID: id, sealed: media.sealed)
+        retainedFiles[home, default: []].append(.heldFileRetained(fact))
     }
 
     /// Removes the integrations and closes the requests that a later Raft snapshot of the control
