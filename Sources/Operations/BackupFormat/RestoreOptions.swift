@@ -27,6 +27,15 @@ package struct RestoreOptions: ParsableArguments, Sendable {
     )
     package var restoreKeysAsOf: String?
 
+    /// Whether the administrator vouches that no revocation followed the end of the source.
+    @Flag(
+        help: """
+            With --restore: keep users signed in and integrations running, and admit clients at \
+            once. A sign-out or lock that the backup has missed is undone.
+            """
+    )
+    package var keepSessions = false
+
     /// Whether to restore a backup that lacks log entries or keys.
     @Flag(
         help: """
@@ -145,6 +154,9 @@ package struct RestoreOptions: ParsableArguments, Sendable {
     package func validate() throws {
         if !discard.isEmpty, to == nil { throw ValidationError("--discard requires --to.") }
         if !confirm.isEmpty, asOf == nil { throw ValidationError("--confirm requires --as-of.") }
+        if keepSessions, asOf != nil {
+            throw ValidationError("--keep-sessions cannot be used with --as-of.")
+        }
         guard let mediaStore else { return }
         guard mediaStore.hasPrefix("/") || mediaStore.contains(":"), mediaStore.utf8.count <= 1_024,
             mediaStore.unicodeScalars.allSatisfy({ $0.value >= 0x20 })
@@ -161,6 +173,7 @@ package struct RestoreOptions: ParsableArguments, Sendable {
         var words: [String] = []
         if let to { words += ["--to", to] }
         if let restoreKeysAsOf { words += ["--restore-keys-as-of", restoreKeysAsOf] }
+        if keepSessions { words.append("--keep-sessions") }
         if acceptLoss { words.append("--accept-loss") }
         if waitForFiles { words.append("--wait-for-files") }
         if let mediaStore { words += ["--media-store", mediaStore] }

@@ -62,7 +62,7 @@ package final class ApprovalMonitor: @unchecked Sendable {
                 guard let pending = try await roles.approvals().first(where: { $0.id == id })
                 else { return false }
                 // A point-in-time restore can undo the membership for which a hold deferred it.
-                // A recovery can lose the hold itself, and refuses clients until it is repeated.
+                // Any restore can lose the hold itself, and refuses clients until it is repeated.
                 let reading = roles.gateway.reading
                 if try await reading.latestRetention().isPaused {
                     if try await reading.latestIPRules().deniesAll { return true }

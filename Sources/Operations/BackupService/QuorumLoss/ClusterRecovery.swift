@@ -84,10 +84,7 @@ package struct ClusterRecovery: Sendable {
                     by: view.links,
                     keys: &keys
                 )
-                survivor.partitionsWithGaps =
-                    request.keepSessions
-                    ? partitionsOfLostRegions(status) : Set(node.map.all).union([.control])
-                return try run(&survivor, request, status.groups, progress)
+                return try run(&survivor, request, status, progress)
             }
             if let result {
                 // The node restarts after the admin socket has sent this response.
@@ -104,10 +101,10 @@ package struct ClusterRecovery: Sendable {
     private func run(
         _ survivor: inout QuorumLossRecoverySource,
         _ request: RecoverRequest,
-        _ groups: [ClusterStatus.Group],
+        _ status: ClusterStatus,
         _ progress: (JSONValue) -> Void
     ) throws -> ClusterRecoverResponse {
-        let rows = try partitionReports(survivor, groups)
+        let rows = try partitionReports(survivor, status.groups)
         let completeTime = survivor.agreed?.pointInTime ?? .zero
         // If the machine's clock was set back, the cluster continues after its last recorded time.
         let isAhead = completeTime.wallTime > WallTime.now
@@ -146,7 +143,13 @@ package struct ClusterRecovery: Sendable {
         // The new key rings must accept the root key with which the node restarts.
         try files.completeRootRotation(configuration)
         let root = RootKey(secret: files.keyRings.root, warnings: [])
-        var restored = RestoredDirectory(configuration: settings, mode: mode, root: root)
+        var restored = RestoredDirectory(
+            configuration: settings,
+            mode: mode,
+            root: root,
+            keepsSessions: request.keepSessions,
+            stalledPartitions: partitionsOfLostRegions(status)
+        )
         restored.keptStore = .kept(
             node.map.all.reduce(into: [:]) { histories, partition in
                 let rows = node.storedView().reader(partition)
@@ -191,9 +194,9 @@ package struct ClusterRecovery: Sendable {
 
     /// Returns the partitions of the lost regions other than the home region. Such a region keeps
     /// working while it is cut off, and leaves no evidence of that in a backup.
-    private func partitionsOfLostRegions(_ status: ClusterStatus) -> Set<PartitionID> {
+    private func partitionsOfLostRegions(_ status: ClusterStatus) -> [PartitionID] {
         let topology = node.topology
-        return Set(node.map.all).filter { partition in
+        return node.map.all.filter { partition in
             guard topology.goal(of: partition) == .zone, !topology.followsControl(partition),
                 let region = topology.region(of: partition)
             else { return false }

@@ -28,7 +28,6 @@ struct QuorumLossRecoverySource: RestoreSource {
 
     let manifest: SnapshotManifest
     let agreed: AgreedEnd?
-    var partitionsWithGaps: Set<PartitionID> = []
     let hasStolenSignature = false
     private let source: SnapshotSource
     private let cut: LogCut<RocksView>

@@ -25,7 +25,12 @@ extension RestoreCluster {
         settings.partitions.count = Int(manifest.partitions)
         try claimDirectory()
         let root = try NodeFiles.rootKey(settings)
-        let directory = RestoredDirectory(configuration: settings, mode: mode, root: root)
+        let directory = RestoredDirectory(
+            configuration: settings,
+            mode: mode,
+            root: root,
+            keepsSessions: true
+        )
         _ = try directory.fill(from: &reader, until: manifest.clock) { percent, _ in
             progress("Reading the snapshot: \(percent)% complete")
         }

@@ -16,6 +16,26 @@ extension RestoreCluster {
         start backups again. See `warbler guide RespondToStolenNode`.
         """
 
+    private static let signOutNotice = """
+        All users are signed out, and the server refuses all clients. First repeat the locks and \
+        other revocations that the backup has missed. Then admit clients with \
+        `warbler access remove 0.0.0.0/0 ::/0`. See "Admit the clients" in \
+        `warbler guide DisasterRecovery`.
+        """
+
+    /// Prints the effect of a restore without `--keep-sessions`.
+    static func reportSignOut(at level: FeatureLevel) {
+        writeError(signOutNotice)
+        guard level < SessionsEnded.introduced else { return }
+        writeError(
+            """
+            Warning: at feature level \(level), the sign-out removes all devices, so clients delete \
+            their encryption keys. If the backup has missed no revocation, restore again with \
+            --keep-sessions before you admit clients.
+            """
+        )
+    }
+
     /// Returns the calculation of the later changes that the options select.
     func makeChanges() throws -> RestoredChanges {
         var changes = RestoredChanges(drawnBy: Entropy.bytes)
@@ -40,7 +60,13 @@ extension RestoreCluster {
     ) throws -> JSONValue {
         let secret = SecretKey(drawnBy: Entropy.bytes)
         let key = WrapKey(epoch: WrapEpoch(1, of: secret), key: secret)
-        var writer = RestoredLogs(reader.manifest, until: end, in: nil, under: key)
+        var writer = RestoredLogs(
+            reader.manifest,
+            until: end,
+            keepingSessions: options.keepSessions,
+            in: nil,
+            under: key
+        )
         writer.changes = try makeChanges()
         writer.serverKeys = serverKeys
         var later = try reader.laterHistory()
@@ -63,7 +89,7 @@ extension RestoreCluster {
 extension RestoredLogs {
     /// Prints the later changes, and throws if the administrator has selected some that do not exist.
     func reportLaterChanges() throws {
-        if agreed == nil, partitionsWithGaps.contains(.control) {
+        if partitionsWithGaps.contains(.control) {
             writeError(
                 "Warning: the backup lacks entries of the control partition, so any integrations "
                     + "are paused, and closed erasure requests may be open again. Review them "

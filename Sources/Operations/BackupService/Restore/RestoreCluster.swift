@@ -220,6 +220,7 @@ package struct RestoreCluster {
                 configuration: configuration,
                 mode: mode,
                 root: key,
+                keepsSessions: options.keepSessions,
                 changes: try makeChanges(),
                 serverKeys: serverKeys
             )
@@ -244,6 +245,7 @@ package struct RestoreCluster {
                 "discard": Self.auditArgument(options.discard),
                 "as_of": asOf ?? JSONValue.null,
                 "confirm": Self.auditArgument(options.confirm),
+                "keep_sessions": .bool(options.keepSessions),
             ]
         )
         try spool.add(offline: request)
@@ -255,7 +257,7 @@ package struct RestoreCluster {
                 """
                 Warning: this snapshot contains the data as of \(utc(manifest.clock)), and \
                 predates any later erasures. Users and rooms that were erased after its export \
-                are readable again, and later redactions, sign-outs and legal holds are undone. \
+                are readable again, and later redactions, revocations and legal holds are undone. \
                 Repeat these actions before users connect.
                 """
             )
@@ -310,6 +312,7 @@ package struct RestoreCluster {
                 """
             )
         }
+        if !options.keepSessions { Self.reportSignOut(at: written.level) }
         return [
             "server_name": .string(manifest.serverName),
             "partitions": .integer(Int64(manifest.partitions)),

@@ -20,6 +20,10 @@ struct RestoredDirectory {
     /// The root key, which is read only once because reading it from the environment clears the
     /// variable.
     let root: RootKey
+    /// See `RestoredLogs.keepsSessions`.
+    let keepsSessions: Bool
+    /// The partitions whose sessions end despite `keepsSessions`, besides those that the source names.
+    var stalledPartitions: [PartitionID] = []
     /// The calculation of the later changes, with the administrator's choices.
     var changes = RestoredChanges(drawnBy: Entropy.bytes)
     /// What the recovery file says about the server keys.
@@ -88,9 +92,16 @@ struct RestoredDirectory {
         // After a failure, the restore may try another source in the same directory.
         var isClosed = false
         defer { if !isClosed { try? files.close() } }
-        var writer = RestoredLogs(manifest, until: end, in: files.log, under: ring.currentWrapKey)
+        var writer = RestoredLogs(
+            manifest,
+            until: end,
+            keepingSessions: keepsSessions,
+            in: files.log,
+            under: ring.currentWrapKey
+        )
         defer { writer.abandon() }
         writer.changes = changes
+        writer.stalledPartitions = stalledPartitions
         writer.serverKeys = serverKeys
         let bucket = try newStore?.claim(after: manifest)
         var media = try RestoredMedia(

@@ -44,7 +44,7 @@ extension RestoredLogs {
             try observe(item, reader.progress)
         }
         partitionsWithGaps = reader.partitionsWithGaps
-        stalledPartitions = reader.stall?.partitions ?? []
+        stalledPartitions += reader.stall?.partitions ?? []
         try copy(later: &later, of: reader)
         mayLackHolds = reader.isSnapshotFile
         audit.problem = later == nil ? reader.auditError : later?.auditError

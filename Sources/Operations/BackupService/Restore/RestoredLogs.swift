@@ -67,7 +67,10 @@ struct RestoredLogs {
     var audit = AuditRestoreState()
     /// The partitions of which entries are missing. All their sessions are ended.
     var partitionsWithGaps: Set<PartitionID> = []
-    /// The partitions whose region was cut off. Their sign-outs are unknown, so their sessions end.
+    /// Whether the administrator vouches that no revocation followed the end of the source. No source
+    /// can show that, so all sessions end otherwise, and clients are refused.
+    let keepsSessions: Bool
+    /// The partitions whose region was cut off. Their sessions end despite `keepsSessions`.
     var stalledPartitions: [PartitionID] = []
     /// The changes of uploaded files to append to each partition.
     var laterFacts: [PartitionID: [Fact]] = [:]
@@ -78,12 +81,14 @@ struct RestoredLogs {
 
     /// Whether no message expires after the restore until an administrator resumes expiry.
     var pausesExpiry: Bool {
-        isPointInTime || mayLackHolds || !partitionsWithGaps.isEmpty || !stalledPartitions.isEmpty
+        !keepsSessions || isPointInTime || mayLackHolds || !partitionsWithGaps.isEmpty
+            || !stalledPartitions.isEmpty
     }
 
     init(
         _ manifest: SnapshotManifest,
         until end: HybridTimestamp,
+        keepingSessions: Bool,
         in database: RocksKeyValueStore?,
         under wrapper: WrapKey
     ) {
@@ -98,6 +103,7 @@ struct RestoredLogs {
         manifest.nextKeyID = max(manifest.nextKeyID, floor) + 1
         self.manifest = manifest
         self.end = end
+        keepsSessions = keepingSessions
         self.database = database
         if let database { store = database } else { store = MemoryKeyValueStore(families: []) }
         self.wrapper = wrapper
@@ -328,12 +334,10 @@ struct RestoredLogs {
         let floors = logs.filter { $0.key != .control && $0.key != .audit }
             .mapValues { numbersFloor(at: $0.lastIndex.next) }
         for partition in logs.keys.sorted() {
-            let hasGaps = partitionsWithGaps.contains(partition)
-            // In a recovery from quorum loss, the missing entries are those at the end of a log.
-            let isLost = stalledPartitions.contains(partition) || (hasGaps && agreed != nil)
+            let isLost = !keepsSessions || stalledPartitions.contains(partition)
             var facts = changes.facts(
                 of: partition,
-                hasGaps: hasGaps && agreed == nil,
+                hasGaps: partitionsWithGaps.contains(partition),
                 lostAt: isLost ? max(restored.at, manifest.clock.wallTime) : nil
             )
             if partition == .control {
@@ -345,9 +349,9 @@ struct RestoredLogs {
                 }
                 facts.append(.clusterRestored(restored))
                 // A user whose lock was lost could otherwise sign in before the lock is repeated.
-                if hasGaps, agreed != nil { changes.denyAllAddresses() }
+                if !keepsSessions { changes.denyAllAddresses() }
                 facts += changes.controlFacts(
-                    pausingIntegrations: partitionsWithGaps.contains(.control)
+                    pausingIntegrations: !keepsSessions || partitionsWithGaps.contains(.control)
                         || serverKeys.areStolen,
                     pausingExpiry: pausesExpiry
                 )

@@ -20,7 +20,7 @@ package struct SecurityStatus {
     package func report(deniesAllAddresses: Bool) -> StatusResponse.Security {
         let server = configuration.server
         let denial =
-            "The IP rules refuse all clients, as they do after a quorum loss recovery. Repeat the "
+            "The IP rules refuse all clients, as they do after a restore or a recovery. Repeat the "
             + "lost locks, and then run `warbler access remove 0.0.0.0/0 ::/0`."
         let warnings = [
             deniesAllAddresses ? denial : nil, configuration.mfaWarning, thumbnailWarning,

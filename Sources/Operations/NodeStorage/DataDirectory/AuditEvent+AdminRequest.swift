@@ -8,7 +8,7 @@ import Primitives
 extension AuditEvent {
     /// The audited arguments of actions that are not admin commands.
     private static let otherArguments = [
-        "backup.restore": ["to", "accept_loss", "discard", "as_of", "confirm"]
+        "backup.restore": ["to", "accept_loss", "discard", "as_of", "confirm", "keep_sessions"]
     ]
     /// The maximum length of a recorded argument.
     private static let argumentByteLimit = 16 << 10

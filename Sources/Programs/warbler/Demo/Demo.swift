@@ -127,8 +127,8 @@ struct Demo {
         try cluster.waitUntilRedundant()
         check(receipts, on: cluster.nodes[1], backupEnd: end)
         Terminal.show(
-            "Three nodes and the backup are running. Clients stay signed in, but you must sign in "
-                + "to the console again."
+            "Three nodes and the backup are running. The restore used --keep-sessions, so clients "
+                + "stay signed in, but you must sign in to the console again."
         )
     }
 

@@ -235,6 +235,7 @@ final class DemoCluster {
         }
         let output = try run([
             OfflineNode.daemonPath, "--config", nodes[0].path + ".yaml", "--restore", recoveryFile,
+            "--keep-sessions",
         ])
         for line in output.split(separator: "\n") {
             if case .result(let result)? = try? AdminReply(line: Array(line.utf8)),

@@ -7,8 +7,7 @@ import Glibc
 /// terminal, because a trial restore must not take over the targets of the original server.
 struct BackupRestart {
     let recoveryFile: String
-    /// Whether an attacker had the storage credentials, and could write to the old targets.
-    let isAfterAttack: Bool
+    let options: RestoreOptions
     let installation: Installation
     let socket: String
 
@@ -16,11 +15,18 @@ struct BackupRestart {
 
     func run() throws {
         let file = try RecoveryOption.parse(["--recovery-file", recoveryFile]).readExisting()
-        Terminal.show("\nThe restored server has no backup yet. Check the restored data first.")
-        let commands = try isAfterAttack ? startInNewTarget(replacing: file) : resume(file)
-        guard !commands.isEmpty else { return }
         let option =
             installation.isDefault ? "" : " --config " + shellQuoted(installation.configurationFile)
+        if !options.keepSessions {
+            Terminal.show(
+                "\nThe server refuses all clients. Repeat the locks and other revocations that the "
+                    + "backup has missed, and then run:\n\n  warbler access remove 0.0.0.0/0 ::/0\(option)"
+            )
+        }
+        Terminal.show("\nThe restored server has no backup yet. Check the restored data first.")
+        // An attacker who had the storage credentials could write to the old targets.
+        let commands = try options.asOf != nil ? startInNewTarget(replacing: file) : resume(file)
+        guard !commands.isEmpty else { return }
         let lines = commands.map { "\n  warbler backup \($0)\(option)" }
         Terminal.show("No backup was started. To complete the restore, run:\n" + lines.joined())
     }

@@ -185,7 +185,7 @@ struct SetupCommand: ParsableCommand {
         guard let recoveryFile = source.restore else { return }
         try BackupRestart(
             recoveryFile: recoveryFile,
-            isAfterAttack: source.restoreOptions.asOf != nil,
+            options: source.restoreOptions,
             installation: installation,
             socket: configuration.adminSocketPath
         ).run()
