@@ -20,8 +20,8 @@ package struct SecurityStatus {
     package func report(deniesAllAddresses: Bool) -> StatusResponse.Security {
         let server = configuration.server
         let denial =
-            "The IP rules refuse all clients, as they do after a restore or a recovery. Repeat the "
-            + "lost locks, and then run `warbler access remove 0.0.0.0/0 ::/0`."
+            "The IP rules refuse all clients, as they do after a restore or a loss of data. Repeat "
+            + "the lost locks, and then run `warbler access remove 0.0.0.0/0 ::/0`."
         let warnings = [
             deniesAllAddresses ? denial : nil, configuration.mfaWarning, thumbnailWarning,
             configuration.testingWarning,

@@ -73,6 +73,10 @@ package struct LossAcceptance {
                 let applied = indexes.max() ?? .zero
                 return one.losses.contains { $0.first <= applied }
             }
+            if request.keepSessions != true {
+                let marker = LossMarker.path(in: files.directory)
+                try TextFile.write("The next start ends all sessions.\n", to: marker)
+            }
             var watermarks: [WatermarkEntry] = []
             for one in wanted {
                 let identity = try recovery.identity(of: one.partition)

@@ -127,6 +127,9 @@ struct LogAcceptLoss: ParsableCommand {
             records the loss in the log. If the state store contains changes from those entries, \
             the node rebuilds it from the log at the next start. The previous log and state store \
             are kept in the data directory as log-before-loss-* and state-before-loss-*.
+
+            The lost entries may have contained sign-outs and locks. At its next start, the node \
+            therefore signs out all users, and refuses clients until you admit them.
             """
     )
 
@@ -142,11 +145,20 @@ struct LogAcceptLoss: ParsableCommand {
         )
     )
     var lossIDs: [String] = []
+    @Flag(help: "Sign out no user and admit clients at once. A lost sign-out or lock is undone.")
+    var keepSessions = false
     @OptionGroup var node: NodeOptions
 
     func run() throws {
         guard lossIDs.isEmpty else {
-            node.show(try node.callOrRunOffline(\.logAcceptLoss, .init(lossIDs: lossIDs)))
+            let request = AcceptLossRequest(lossIDs: lossIDs, keepSessions: keepSessions)
+            node.show(try node.callOrRunOffline(\.logAcceptLoss, request))
+            if !keepSessions {
+                Terminal.note(
+                    "The next start signs out all users and refuses all clients. Repeat the lost "
+                        + "revocations, and then run `warbler access remove 0.0.0.0/0 ::/0`.\n"
+                )
+            }
             return
         }
         let response = try node.callOrRunOffline(\.logVerify, .init())

@@ -428,7 +428,7 @@ package struct CommandCatalogue: Sendable {
         "log.inspect", .manageCluster, .unaudited, effect: .readOnly)
     package let logAcceptLoss = AdminCommand<AcceptLossRequest, AcceptLossResponse>(
         "log.accept-loss", .exportData, .write(Text("Accept loss of log entries")),
-        effect: .destroysContent(), audited: ["loss_ids"])
+        effect: .destroysContent(), audited: ["loss_ids", "keep_sessions"])
 
     package let rebuild = AdminCommand<NoArguments, RebuildResponse>(
         "rebuild", .manageCluster, .unaudited, effect: .nonDestructive)

@@ -232,7 +232,11 @@ package struct LogInspectRequest: Codable, Sendable {
 /// The arguments of `log.accept-loss`: the loss IDs that `log.verify` reported.
 package struct AcceptLossRequest: Codable, Sendable {
     package let lossIDs: [String]
-    package init(lossIDs: [String]) { self.lossIDs = lossIDs }
+    /// Whether the administrator vouches that the lost entries contained no revocation.
+    package let keepSessions: Bool?
+    package init(lossIDs: [String], keepSessions: Bool? = nil) {
+        (self.lossIDs, self.keepSessions) = (lossIDs, keepSessions)
+    }
 }
 
 /// The arguments of `backup.start`. `access` is a secret rclone configuration, and `recipient` is a

@@ -143,7 +143,7 @@ package struct IPRules: Sendable, Hashable {
 
     package var isEmpty: Bool { permanent.isEmpty && pending == nil }
 
-    /// Whether every request is denied, as it is after a restore or a quorum loss recovery.
+    /// Whether every request is denied, as it is after a restore, a recovery or an accepted loss.
     package var deniesAll: Bool {
         Networks.everything.all.allSatisfy(self[IPRuleScope()].denied.contains)
     }
