@@ -152,14 +152,11 @@ struct LogAcceptLoss: ParsableCommand {
     func run() throws {
         guard lossIDs.isEmpty else {
             let request = AcceptLossRequest(lossIDs: lossIDs, keepSessions: keepSessions)
-            node.show(try node.callOrRunOffline(\.logAcceptLoss, request))
-            if !keepSessions {
-                Terminal.note(
-                    "The next start signs out all users and refuses all clients. Repeat the lost "
-                        + "revocations, and then run `warbler access remove 0.0.0.0/0 ::/0`.\n"
-                )
-            }
-            return
+            let notice =
+                "The next start signs out all users and refuses all clients. See \"Accept the "
+                + "loss\" in `warbler guide RepairCorruptLog`."
+            let response = try node.callOrRunOffline(\.logAcceptLoss, request)
+            return node.show(response, note: keepSessions ? nil : notice)
         }
         let response = try node.callOrRunOffline(\.logVerify, .init())
         node.show(response)
