@@ -279,6 +279,14 @@ struct RestoreRuleTests {
         #expect(appended(before: before, later: [], hasGaps: true) == [removal(of: "A")] + ended)
     }
 
+    @Test("A lost end of the log ends browser sessions at the first feature level too")
+    func lostEndAtFirstLevel() {
+        var changes = RestoredChanges()
+        for fact in [account(keyID: 9), device("A", token: [1])] { changes.restore(fact) }
+        let facts = changes.facts(of: .control, hasGaps: false, lostAt: 5_000)
+        #expect(Set(facts) == [removal(of: "A"), password(5_001)])
+    }
+
     @Test("The one-time keys of restored devices are voided")
     func oneTimeKeys() {
         let upload = Fact.deviceKeysUploaded(

@@ -16,26 +16,6 @@ extension RestoreCluster {
         start backups again. See `warbler guide RespondToStolenNode`.
         """
 
-    private static let signOutNotice = """
-        All users are signed out, and the server refuses all clients. First repeat the locks and \
-        other revocations that the backup has missed. Then admit clients with \
-        `warbler access remove 0.0.0.0/0 ::/0`. See "Admit the clients" in \
-        `warbler guide DisasterRecovery`.
-        """
-
-    /// Prints the effect of a restore without `--keep-sessions`.
-    static func reportSignOut(at level: FeatureLevel) {
-        writeError(signOutNotice)
-        guard level < SessionsEnded.introduced else { return }
-        writeError(
-            """
-            Warning: at feature level \(level), the sign-out removes all devices, so clients delete \
-            their encryption keys. If the backup has missed no revocation, restore again with \
-            --keep-sessions before you admit clients.
-            """
-        )
-    }
-
     /// Returns the calculation of the later changes that the options select.
     func makeChanges() throws -> RestoredChanges {
         var changes = RestoredChanges(drawnBy: Entropy.bytes)
@@ -73,6 +53,7 @@ extension RestoreCluster {
         try writer.copy(from: &reader, and: &later) { _, _ in }
         _ = try writer.finish()
         if writer.serverKeys.areStolen, options.asOf == nil { writeError(Self.stolenKeysWarning) }
+        if let warning = options.deviceWarning(at: writer.level) { writeError(warning) }
         if let problem = reader.readError {
             writeError("Warning: the list of later changes is incomplete: \(problem)")
         }

@@ -312,7 +312,7 @@ package struct RestoreCluster {
                 """
             )
         }
-        if !options.keepSessions { Self.reportSignOut(at: written.level) }
+        if let notice = options.admissionNotice(at: written.level) { writeError(notice) }
         return [
             "server_name": .string(manifest.serverName),
             "partitions": .integer(Int64(manifest.partitions)),

@@ -2,6 +2,7 @@ import AdminProtocol
 import ArgumentParser
 import BackupFormat
 import Glibc
+import Primitives
 
 /// The last step of `warbler setup --restore`. It starts backups only after an answer at a
 /// terminal, because a trial restore must not take over the targets of the original server.
@@ -17,11 +18,13 @@ struct BackupRestart {
         let file = try RecoveryOption.parse(["--recovery-file", recoveryFile]).readExisting()
         let option =
             installation.isDefault ? "" : " --config " + shellQuoted(installation.configurationFile)
-        if !options.keepSessions {
-            Terminal.show(
-                "\nThe server refuses all clients. Repeat the locks and other revocations that the "
-                    + "backup has missed, and then run:\n\n  warbler access remove 0.0.0.0/0 ::/0\(option)"
-            )
+        let status = try NodeOptions.parse(["--socket", socket]).call(
+            \.clusterStatus,
+            ClusterStatusRequest()
+        )
+        let level = FeatureLevel(UInt8(clamping: status.upgrade.featureLevel))
+        if let notice = options.admissionNotice(at: level, suffix: option) {
+            Terminal.show("\n" + notice)
         }
         Terminal.show("\nThe restored server has no backup yet. Check the restored data first.")
         // An attacker who had the storage credentials could write to the old targets.

@@ -449,6 +449,10 @@ package struct RestoredChanges {
         if hasGaps || time != nil {
             restored.endAll(keepingDevices: !hasGaps && level >= SessionsEnded.introduced)
         }
+        // The time is larger than any password version that the lost entries have counted up to.
+        if let time, level < SessionsEnded.introduced {
+            restored.discardPasswordVersions(upTo: time.milliseconds)
+        }
         let holds = (laterHolds[partition] ?? [:]).sorted { $0.key < $1.key }
         let erased = erasedAccounts(in: [restored]).keys.sorted()
         var facts = restored.finish(deactivating: erased)
@@ -458,7 +462,6 @@ package struct RestoredChanges {
         }
         facts += pendingLockFacts(of: partition)
         guard let time, level >= SessionsEnded.introduced else { return facts }
-        // The time is larger than any password version that the lost entries have counted up to.
         return facts
             + restored.accounts.keys.sorted().map { user in
                 .sessionsEnded(

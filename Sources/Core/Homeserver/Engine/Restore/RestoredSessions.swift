@@ -343,6 +343,15 @@ struct RestoredSessions {
         for user in openIDUsers { revokeOpenIDTokens(of: user) }
     }
 
+    /// Ends the browser sessions and login tokens of all accounts, without `SessionsEnded`.
+    ///
+    /// - Parameter version: A password version that no lost entry has exceeded.
+    mutating func discardPasswordVersions(upTo version: UInt64) {
+        for (user, account) in accounts where !account.isDeactivated {
+            discardedCredentials[user] = max(discardedCredentials[user] ?? 0, version)
+        }
+    }
+
     private mutating func signOut(_ device: DeviceID, of user: UserID) {
         devices[user]?.remove(device)
         revocations[.device(user, device)] =
