@@ -177,7 +177,7 @@ package struct RestoreOptions: ParsableArguments, Sendable {
 
               warbler access remove 0.0.0.0/0 ::/0\(suffix)
 
-            See "Admit the clients" in `warbler guide DisasterRecovery` for the remaining steps.
+            See `warbler guide AdmitClients` for the remaining steps.
             """ + (deviceWarning(at: level).map { "\n" + $0 } ?? "")
     }
 

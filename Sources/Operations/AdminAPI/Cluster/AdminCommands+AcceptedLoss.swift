@@ -42,7 +42,7 @@ extension AdminCommands {
         logger.log(
             .warning,
             "sessions ended after an accepted loss",
-            [.status: "Clients are refused. See `warbler guide RepairCorruptLog`."]
+            [.status: "Clients are refused. See `warbler guide AdmitClients`."]
         )
     }
 }

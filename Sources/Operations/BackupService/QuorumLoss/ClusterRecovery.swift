@@ -41,8 +41,7 @@ package struct ClusterRecovery: Sendable {
     private static let lossNotice =
         "All users are signed out, and the server refuses all clients. First repeat the locks and "
         + "other revocations that this node has missed. Then admit clients with "
-        + "`warbler access remove 0.0.0.0/0 ::/0`. See \"Admit the clients\" in "
-        + "`warbler guide RecoverFromQuorumLoss`."
+        + "`warbler access remove 0.0.0.0/0 ::/0`. See `warbler guide AdmitClients`."
     private static let signOutNotice =
         "All users will be signed out, and clients will be refused until you admit them. "
     private static let keepNotice = "Users will stay signed in, even if their sign-out was lost. "

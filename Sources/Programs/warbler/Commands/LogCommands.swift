@@ -153,8 +153,8 @@ struct LogAcceptLoss: ParsableCommand {
         guard lossIDs.isEmpty else {
             let request = AcceptLossRequest(lossIDs: lossIDs, keepSessions: keepSessions)
             let notice =
-                "The next start signs out all users and refuses all clients. See \"Accept the "
-                + "loss\" in `warbler guide RepairCorruptLog`."
+                "The next start signs out all users and refuses all clients. See "
+                + "`warbler guide AdmitClients`."
             let response = try node.callOrRunOffline(\.logAcceptLoss, request)
             return node.show(response, note: keepSessions ? nil : notice)
         }
