@@ -178,7 +178,7 @@ def test_restore_does_not_revive_a_token_that_was_revoked_after_the_snapshot(con
     old.cli("token", "revoke", api.id)
     new = context.node("new", settings=SETTINGS)
     restore = [binary("warblerd"), "--config", str(new.config), "--restore", str(key), "--from", str(file)]
-    subprocess.run(restore, capture_output=True, check=True, timeout=120)
+    subprocess.run([*restore, "--keep-sessions"], capture_output=True, check=True, timeout=120)
     new.start()
     assert [one["state"] for one in _json(new, "token", "list")["tokens"]] == ["ended"]
     assert AdminAPI([new], api.token).statuses() == {401}

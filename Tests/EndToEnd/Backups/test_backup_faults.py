@@ -65,7 +65,7 @@ def _kill_restores(context, key, load, rng):
     seconds = time.monotonic() - begun
     assert result.returncode == 0, result.stderr
     new = context.node("new", settings=FEW)
-    command = [binary("warblerd"), "--config", str(new.config), "--restore", str(key)]
+    command = [binary("warblerd"), "--config", str(new.config), "--restore", str(key), "--keep-sessions"]
     interrupted = 0
     for _ in range(context.pick(10, 40)):
         try:
@@ -371,7 +371,7 @@ def _lose_keys(node):
     assert any(word.startswith("keys:") for word in loss_ids), loss_ids
     stderr = node.cli("log", "accept-loss", *offline, check=False).stderr
     assert "warbler setup --restore" in stderr, stderr
-    node.cli("log", "accept-loss", "--confirm-loss", *loss_ids, *offline)
+    node.cli("log", "accept-loss", "--confirm-loss", *loss_ids, "--keep-sessions", *offline)
 
 
 @pytest.mark.timeout(120)

@@ -25,7 +25,7 @@ from harness.backups import (
     wait_for_backup,
     wait_for_files,
 )
-from harness.cluster import Cluster
+from harness.cluster import Cluster, admit_clients
 from harness.defaults import FEW
 from harness.doctor import check_ids, finding_of, run_doctor
 from harness.eventually import eventually
@@ -244,6 +244,8 @@ def test_following_the_page_restores_everything_from_before_the_attack(context, 
     output = machine.restore_at_terminal(key, "empty backup target", answers, *as_of, *confirm)
     assert {one for one, outcome in _untrusted(output).items() if outcome == "confirmed"} == set(genuine)
     assert "has the old credentials" in output
+    assert _get(anna, machine.port, "sync").status == 403
+    admit_clients(machine)
     assert _get(anna, machine.port, "sync").status == 401
     anna = Client.login(machine.port, anna.user)
     eventually(lambda: not json.loads(machine.cli("approval", "list", "--json").stdout)["approvals"], "all is erased")

@@ -1,6 +1,7 @@
 """Tests of the last step of a restore, and of trial restores, which must leave the original's target alone."""
 
 import json
+import re
 import shlex
 
 import pytest
@@ -63,7 +64,10 @@ def test_drills_and_trial_restores_write_nothing_until_the_printed_command_runs(
     assert done.returncode == 0 and not backup_status(machine)["targets"], done
     assert _state(remote.directory) == before
 
-    anna.clone(machine.port).send(room, "after", "after")
+    admitted = machine.run(*shlex.split(re.search("warbler (access remove .*)", done.stdout)[1]))
+    assert admitted.returncode == 0, admitted
+    anna = Client.login(machine.port, anna.user)
+    anna.send(room, "after", "after")
     resumed = machine.run(*shlex.split(done.stdout.splitlines()[-1])[1:])
     assert resumed.returncode == 0, resumed
     wait_for_backup(machine)

@@ -70,7 +70,7 @@ class Original:
         return node
 
     def start_restore(self, node, *options):
-        command = [binary("warblerd"), "--config", node.config, "--restore", self.key, *options]
+        command = [binary("warblerd"), "--config", node.config, "--restore", self.key, "--keep-sessions", *options]
         return subprocess.Popen(command, stdout=subprocess.DEVNULL, stderr=subprocess.PIPE, text=True)
 
 

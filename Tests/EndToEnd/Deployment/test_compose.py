@@ -16,6 +16,7 @@ from harness.debian import REPOSITORY
 from harness.eventually import eventually
 from harness.matrix import Client
 from harness.prerequisites import not_installed, program, unpacked_file
+from harness.refusals import refusal
 from harness.wire import Connection, is_listening
 
 # The first test may have to build the image.
@@ -165,6 +166,8 @@ def test_one_node_needs_only_a_server_name_and_survives_down_and_a_restore(conte
     restore = "cat > /tmp/recovery.txt && warbler-compose --restore /tmp/recovery.txt"
     single("run", "--rm", "-T", "--entrypoint", "sh", "warbler", "-c", restore, input=recovery_file)
     _up(single, "warbler")
+    assert refusal(Client.login, PORT, "ben", PASSWORD).status == 403
+    single.exec("warbler", "warbler", "access", "remove", "0.0.0.0/0", "::/0")
     assert _messages(Client.login(PORT, "ben", PASSWORD), room) == ["first"]
 
 

@@ -258,7 +258,7 @@ def test_thumbnails_snapshots_backups_drills_and_restores_work_under_the_unit(se
     for source, messages in (("offsite:warbler", 2), ("/srv/backup", 2), ("/root/warbler.snapshot", 1)):
         server.run("warbler", "setup", "--uninstall", "--purge")
         assert not server.path("/etc/warbler/root.key").exists()
-        server.shell(f"cd /root; warbler setup --restore recovery.txt --from {source} --behind-proxy")
+        server.shell(f"cd /root; warbler setup --restore recovery.txt --from {source} --behind-proxy --keep-sessions")
         assert _unit(server, "ActiveState") == "active"
         del chat.sent[messages:]
         chat.check_and_send(f"after the restore from {source}")

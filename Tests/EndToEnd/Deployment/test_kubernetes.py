@@ -9,8 +9,9 @@ import pytest
 from harness import media
 from harness.debian import package
 from harness.eventually import eventually
-from harness.helm import HelmRelease, diagnostics
+from harness.helm import PASSWORD, HelmRelease, diagnostics
 from harness.kubernetes import Kubernetes
+from harness.refusals import refusal
 
 _RECOVERY_FILE = "/run/warbler/warbler-recovery.txt"
 
@@ -140,6 +141,11 @@ def _restore_after_losing_all_volumes(release):
     release.helm("upgrade")
     release.kubectl("rollout", "status", "statefulset/warbler", "--timeout=240s")
     release.await_members(3)
+    with release.account.clone() as client:
+        assert refusal(client.sync).status == 403
+        release.exec("warbler", "access", "remove", "0.0.0.0/0", "::/0")
+        eventually(lambda: refusal(client.sync).status == 401, "the clients are admitted")
+    release.account = release.account.login(release.account.connection.port, "anna", PASSWORD)
     with release.account.clone() as client:
         assert media.download(client, release.picture) == media.png(640, 480)
 

@@ -181,6 +181,7 @@ def test_restored_servers_leave_the_original_bucket_unchanged(context):
     options = ["--media-store", "media:second/files"]
     old.minio.proxy.delay = 0.2
     command = [binary("warblerd"), "--config", new.config, "--restore", key, "--wait-for-files", *options]
+    command.append("--keep-sessions")
     with subprocess.Popen(command) as interrupted:
         eventually(bucket.listing, "the restore writes to the bucket", 120, until=lambda keys: len(keys) > 1)
         interrupted.kill()

@@ -18,6 +18,7 @@ import yaml
 from harness import scim
 from harness.backups import backup_status, restore_point, wait_for_backup, wait_for_files
 from harness.browser import Browser
+from harness.cluster import admit_clients
 from harness.defaults import PASSWORD
 from harness.devices import API
 from harness.doctor import check_ids
@@ -460,6 +461,7 @@ def restore_after_the_attack(company):
         )  # fmt: skip
     company.recovery_file = company.context.scratch / "warbler-recovery.txt.new"
     company.start_backup("offsite:backups/after-attack")
+    admit_clients(node)
     company.wait_for_erasures()
     company.recover_exposed_accounts(company.employees, "the ransomware")
     with company.working():

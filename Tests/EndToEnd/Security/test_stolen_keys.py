@@ -337,7 +337,7 @@ def _lose_newest_keys(node):
         flip_bit_in_file(wal, write.end - 1)
     loss_ids = [row["loss_id"] for row in verify_log(node, status=2)["corrupt"]]
     assert any(word.startswith("keys:") for word in loss_ids), loss_ids
-    run_log_command(node, "accept-loss", "--confirm-loss", *loss_ids, status=0)
+    run_log_command(node, "accept-loss", "--confirm-loss", *loss_ids, "--keep-sessions", status=0)
     node.start()
 
 

@@ -106,7 +106,7 @@ def test_truncated_log_is_refused_until_the_operator_accepts_the_loss(context):
     _assert_start_refused(node, "E-LOG-TRUNCATED")
     assert verify_log(node, status=2)["corrupt"] == corrupt, "a refused acceptance changed something"
 
-    result = run_log_command(node, "accept-loss", "--confirm-loss", *loss_ids, status=0)
+    result = run_log_command(node, "accept-loss", "--confirm-loss", *loss_ids, "--keep-sessions", status=0)
     assert "log loss accepted" in result.stderr, result.stderr
     assert verify_log(node, status=0)["corrupt"] == []
     partition = loss_ids[0].split(":")[0]
@@ -161,7 +161,7 @@ def test_bit_flip_loses_only_the_corrupt_entries_and_none_once_repaired(context)
     loss_ids = [row["loss_id"] for row in corrupt]
     unconfirmed = run_log_command(copy, "accept-loss", status=1)
     assert all(word in unconfirmed.stderr for word in loss_ids), unconfirmed.stderr
-    run_log_command(copy, "accept-loss", "--confirm-loss", *loss_ids, status=0)
+    run_log_command(copy, "accept-loss", "--confirm-loss", *loss_ids, "--keep-sessions", status=0)
     assert list(copy.data.glob("log-before-loss-*")), "the original log was not preserved"
     copy.start()
     with anna.clone(copy.port) as reader:
@@ -183,7 +183,7 @@ def test_log_without_its_watermark_file_is_refused_until_the_operator_accepts_th
     _assert_start_refused(node, "E-NODE-WATERMARK")
     _assert_start_refused(node, "E-NODE-WATERMARK")
     assert [row["loss_id"] for row in verify_log(node, status=2)["corrupt"]] == ["watermark"]
-    run_log_command(node, "accept-loss", "--confirm-loss", "watermark", status=0)
+    run_log_command(node, "accept-loss", "--confirm-loss", "watermark", "--keep-sessions", status=0)
     node.start()
     kept = _check_recovered(node, clients, room, early, late)
     assert kept == late, "messages are missing although the log was complete"

@@ -269,7 +269,7 @@ def test_log_repair_that_needs_the_new_row_layout_ends_the_rollback(context):
     node.start().stop()
     corrupt_snapshot(node)
     (node.data / "mark").unlink()
-    node.cli("log", "accept-loss", "--config", str(node.config), "--confirm-loss", "watermark")
+    node.cli("log", "accept-loss", "--config", str(node.config), "--confirm-loss", "watermark", "--keep-sessions")
     assert read_messages(anna.clone(node.start().port), room) == messages
     assert not json.loads(node.cli("cluster", "status", "--json").stdout)["upgrade"]["rollback_possible"]
     assert _finalize(node, "--without-backup")["finalized"]

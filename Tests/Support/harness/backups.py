@@ -1,12 +1,13 @@
 """Backup status, drills, snapshot exports and restores."""
 
 import json
+import os
 import subprocess
 import time
 
 from .defaults import FEW
 from .eventually import eventually
-from .node import binary
+from .node import Release, binary
 
 #: Settings for a node that retries a failed backup target after one second.
 FAST_RETRY = {**FEW, "testing": {"backup_retry_seconds": 1}}
@@ -81,9 +82,16 @@ def export_snapshot(node, file, key, *more):
     return json.loads(done.stdout)
 
 
-def restore(node, key, place=None, moment=None, keys_of=None, accept_loss=False, options=()):
-    """Restores `node` with the recovery file `key`, optionally from `place` and to the time `moment`."""
+def restore(node, key, place=None, moment=None, keys_of=None, accept_loss=False, options=(), keep_sessions=True):
+    """Restores `node` with the recovery file `key`, optionally from `place` and to the time `moment`.
+
+    Most tests check which sessions a restore keeps, so they need `--keep-sessions`.
+    """
     words = ["--restore", str(key), *options]
+    # Release 0.9.0 always keeps the sessions.
+    is_real_previous = node.release is Release.PREVIOUS and os.environ.get("WARBLER_PREVIOUS_BIN")
+    if keep_sessions and "--as-of" not in options and not is_real_previous:
+        words.append("--keep-sessions")
     if place:
         words += ["--from", str(place)]
     if moment:

@@ -121,5 +121,5 @@ class Cluster:
 
 
 def admit_clients(node):
-    """Removes the IP rules with which a quorum loss recovery refuses all clients."""
+    """Removes the IP rules with which a restore or a recovery refuses all clients."""
     node.cli("access", "remove", "0.0.0.0/0", "::/0")
