@@ -248,6 +248,10 @@ def test_damaged_objects_are_repaired_from_the_cache_of_any_node(context):
     *corrupt, missing = files = [_upload_named(anna, nodes[0], LARGE) for _ in range(4)]
     _offload(nodes, bucket.target)
     add_store(nodes[0], bucket.target, 100 * MB)
+    # A running node evicts under the previous limit for up to a second, and nothing shows when that ends.
+    for node in nodes:
+        node.stop()
+        node.start()
     originals = {file.blob: bucket.read(file.blob) for file in files}
     for file, node in zip(files, itertools.cycle(nodes)):
         _assert_exact([file], [node])
