@@ -186,8 +186,8 @@ package struct RestoreOptions: ParsableArguments, Sendable {
         guard !keepSessions, level < SessionsEnded.introduced else { return nil }
         return """
             Warning: at feature level \(level), the sign-out removes all devices, so clients delete \
-            their encryption keys. If the backup has missed no revocation, restore with \
-            --keep-sessions instead, before you admit clients or resume the backups.
+            their encryption keys. App passwords stay valid. If the backup has missed no revocation, \
+            restore with --keep-sessions instead, before you admit clients or resume the backups.
             """
     }
 

@@ -287,6 +287,16 @@ struct RestoreRuleTests {
         #expect(Set(facts) == [removal(of: "A"), password(5_001)])
     }
 
+    @Test("A kept soft logout raises the feature level, because the first level cannot read it")
+    func keptSoftLogout() {
+        var changes = RestoredChanges()
+        changes.restore(account(keyID: 9))
+        let ended = SessionsEnded(userID: alice, deviceIDs: [], passwordVersion: 1, at: 1)
+        changes.recordLater([.sessionsEnded(ended)], at: LogIndex(5), clock: .zero, of: .control)
+        #expect(changes.facts(of: .control, hasGaps: false) == [.sessionsEnded(ended)])
+        #expect(changes.level == .integrations)
+    }
+
     @Test("The one-time keys of restored devices are voided")
     func oneTimeKeys() {
         let upload = Fact.deviceKeysUploaded(

@@ -347,9 +347,7 @@ package struct RestoredChanges {
                 change.hold == nil ? nil : change
         case .dropLaterHold(let grace):
             if grace.endsAt != nil { laterHolds[partition]?[grace.roomID] = nil }
-        case .sessions(let rule):
-            sessions[partition]?.recordLater(rule, drawnBy: draw)
-            require(sessions[partition]?.requiredLevel ?? .first)
+        case .sessions(let rule): sessions[partition]?.recordLater(rule, drawnBy: draw)
         case .keepQuarantine(let change):
             if change.isQuarantined {
                 laterQuarantines[partition, default: []].insert(ByteString(change.mediaID))
@@ -360,6 +358,7 @@ package struct RestoredChanges {
             .revokeJoinToken, .keepModeration, .followRoom, .media, .outbox:
             break
         }
+        require(sessions[partition]?.requiredLevel ?? .first)
     }
 
     /// Applies the restore rule of an untrusted fact that the administrator has confirmed.
