@@ -274,7 +274,7 @@ def test_one_restore_undoes_the_vandalism_of_an_administrator_and_a_moderator(co
     assert Client.login(site.node.port, "user0").get(f"{V3}/room_keys/version")["version"] == backup["version"]
     assert [refusal(site.client(user).sync).status for user in (leaver, erased)] == [401, 401]
     eventually(lambda: site.membership(erased)["membership"] == "leave", "the erased user has left")
-    line(site.node, "backup.restore", arg_discard="deactivation:(concealed) redaction:(concealed)")
+    line(site.node, "backup.restore", arg_discard="deactivation:(concealed) redaction:(concealed)", arg_keep_sessions="true")
     site.node.cli("rebuild")
 
 

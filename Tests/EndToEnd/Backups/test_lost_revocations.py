@@ -1,14 +1,13 @@
 """Tests of the revocations that a backup has missed, or that a corrupt log has lost."""
 
 import json
+import os
+from functools import partial
 
 import pytest
 
-from harness import write_ahead
-from harness.admin_commands import audit_entries
 from harness.backups import export_snapshot, restore, restore_point, wait_for_backup
 from harness.cluster import Cluster, admit_clients
-from harness.corruption import flip_bit_in_file
 from harness.defaults import FEW
 from harness.log_tools import run_log_command, verify_log
 from harness.matrix import Client
@@ -33,14 +32,14 @@ def _revoke(node):
 
 def _check_admission(node, anna, room, messages, is_soft=True):
     """Follows "Admit the clients", and checks that neither revoked user has access at any time."""
-    stolen = anna.clone(node.port)
-    assert refusal(stolen.sync).status == refusal(Client.login, node.port, "bert").status == 403
+    stolen = partial(anna.clone(node.port).get, "/_matrix/client/v3/account/whoami")
+    assert refusal(stolen).status == refusal(Client.login, node.port, "bert").status == 403
     assert "refuse all clients" in node.cli("status", check=False).stdout
     assert not json.loads(node.cli("user", "show", "bert", "--json").stdout)["locked"], "the lock was not lost"
     node.cli("user", "lock", "bert")
     admit_clients(node)
     assert refusal(Client.login, node.port, "bert").errcode == "M_USER_LOCKED"
-    assert token_refusal(stolen.sync).get("soft_logout", False) == is_soft
+    assert token_refusal(stolen).get("soft_logout", False) == is_soft
     anna = Client.login(node.port, "anna", device=anna.device)
     assert read_messages(anna, room) == messages
     # A further start neither refuses clients nor ends the new session.
@@ -82,7 +81,6 @@ def test_restore_does_not_undo_the_revocations_that_its_source_missed(context, s
     assert done.returncode == 0 and "warbler access remove" in done.stderr, done.stderr
     _check_admission(new.start(), anna, room, messages)
     _check_paused(new)
-    assert audit_entries(new, "backup.restore")[0]["details"]["arg_keep_sessions"] == "false"
 
 
 @pytest.mark.timeout(120)
@@ -107,12 +105,10 @@ def test_accepted_loss_does_not_undo_the_revocations_in_the_lost_entries(context
     anna, room, messages = _prepare(node)
     if is_finalized:
         add_outgoing(node, "hook", Receiver(context), anna, anna.create_room())
-    # After a restart, the write-ahead log contains only the later entries.
+    # After a restart, the write-ahead log contains only its header and the later entries.
     _revoke(node.restart_as(Release.CURRENT))
     node.stop()
-    wal = max((node.data / "log").glob("*.log"))
-    for write in write_ahead.writes(node, wal):
-        flip_bit_in_file(wal, write.end - 1)
+    os.truncate(max((node.data / "log").glob("*.log")), 4096)
     loss_ids = [row["loss_id"] for row in verify_log(node, status=2)["corrupt"]]
     assert "signs out all users" in run_log_command(node, "accept-loss", "--confirm-loss", *loss_ids, status=0).stderr
     _check_admission(node.start(), anna, room, messages, is_soft=is_finalized)

@@ -10,7 +10,7 @@ import pytest
 from harness import agents, file_encryption, webhooks, write_ahead
 from harness.admin_api import AdminAPI
 from harness.browser import Browser
-from harness.cluster import Cluster
+from harness.cluster import Cluster, admit_clients
 from harness.corruption import flip_bit_in_file
 from harness.eventually import eventually
 from harness.log_tools import run_log_command, verify_log
@@ -328,7 +328,7 @@ def test_waiting_sync_receives_no_message_after_a_compromise(context):
     assert response.status == 401 and response.json()["soft_logout"]
 
 
-def _lose_newest_keys(node):
+def _lose_newest_keys(node, *options):
     """Kills the node, accepts the loss of the key partition's entries since its start, and starts it."""
     node.kill()
     wal, _ = write_ahead.largest(node)
@@ -337,7 +337,7 @@ def _lose_newest_keys(node):
         flip_bit_in_file(wal, write.end - 1)
     loss_ids = [row["loss_id"] for row in verify_log(node, status=2)["corrupt"]]
     assert any(word.startswith("keys:") for word in loss_ids), loss_ids
-    run_log_command(node, "accept-loss", "--confirm-loss", *loss_ids, "--keep-sessions", status=0)
+    run_log_command(node, "accept-loss", "--confirm-loss", *loss_ids, *options, status=0)
     node.start()
 
 
@@ -357,7 +357,7 @@ def test_compromise_outlives_the_loss_of_its_log_entry(context):
     for name in ("seal", "keys/SEAL"):
         (node.data / name).write_bytes(seal + hmac.digest(key, b"seal\0" + seal, "sha256"))
     Client.login(node.start().port, "anna")
-    _lose_newest_keys(node)
+    _lose_newest_keys(node, "--keep-sessions")
     assert node.log_text().count("lost server keys replaced") == 2
     assert _request(node, "v3/account/whoami", token=anna.token).status == 401
     Client.login(node.port, "anna").create_room()
@@ -373,7 +373,10 @@ def test_password_alone_does_not_sign_in_after_the_loss_of_the_second_factors_ke
     for number in range(10):
         anna.send(room, str(number), secrets.token_hex(8_000))
     _add_authenticator(_enter_password([node.port], "anna"))
+    # The start after the loss must pause this integration without its key.
+    webhooks.add_incoming(node, "builds", anna, room)
     _lose_newest_keys(node)
+    admit_clients(node)
     assert _json(node, "keys", "status")["server_key_generation"] == 0
     with pytest.raises(Refused, match="M_FORBIDDEN"):
         Client.login(node.port, "anna")

@@ -1,3 +1,4 @@
+import AdminProtocol
 import GatewayCore
 import Homeserver
 package import Logging
@@ -16,6 +17,23 @@ extension AdminCommands {
     package func endSessionsAfterLoss(_ logger: Logger) throws {
         let marker = LossMarker.path(in: files.directory)
         guard try TextFile.read(marker) != nil else { return }
+        do { try endSessions() } catch {
+            throw AdminFailure(
+                code: error.code,
+                message:
+                    "Cannot end the sessions after the accepted loss: \(error.message) To start "
+                    + "with the sessions that remain, delete \(marker)."
+            )
+        }
+        try removeFile(marker)
+        logger.log(
+            .warning,
+            "sessions ended after an accepted loss",
+            [.status: "Clients are refused. See `warbler guide AdmitClients`."]
+        )
+    }
+
+    private func endSessions() throws(AdminFailure) {
         let denial = ChangeIPRules(IPRuleScope(), .deny, .everything, by: nil)
         _ = try submit(.changeIPRules(denial), to: .control)
         let isFinalized = node.featureLevel >= Reconcile.introduced
@@ -24,12 +42,14 @@ extension AdminCommands {
             .reconcile(Reconcile(recovery: .max, repair))
         }
         if isFinalized { _ = try submit(repair(.pauseExpiry), to: .control) }
-        let users = try waiting { [gateway] () -> [UserID] in
-            let store = IntegrationStore(gateway)
-            for integration in try await store.latestIntegrations() {
-                try await store.updateIntegration(integration.id) { row, _ in row.isPaused = true }
-            }
-            return try await gateway.reading.latestOfAccounts().accounts().map(\.userID)
+        let (integrations, users) = try waiting { [gateway] () -> ([IntegrationRow], [UserID]) in
+            let accounts = try await gateway.reading.latestOfAccounts().accounts()
+            return (try await gateway.reading.latestIntegrations().rows(), accounts.map(\.userID))
+        }
+        // The settings stay encrypted, because their key may be among the lost entries.
+        for var row in integrations {
+            (row.isPaused, row.revision) = (true, row.revision + 1)
+            _ = try submit(.setIntegration(SetIntegration(IntegrationSet(row))), to: .control)
         }
         for user in users {
             let action: Command.Action =
@@ -38,11 +58,5 @@ extension AdminCommands {
                 : .removeDevices(RemoveDevices(userID: user, deviceIDs: []))
             _ = try submit(action, to: node.partition(of: user))
         }
-        try removeFile(marker)
-        logger.log(
-            .warning,
-            "sessions ended after an accepted loss",
-            [.status: "Clients are refused. See `warbler guide AdmitClients`."]
-        )
     }
 }

@@ -146,7 +146,8 @@ package struct ChangeIPRules: CommandPayload {
             )
         }
         let list = edited(before)
-        guard list.count <= max(Self.networksMax, before.count) else {
+        // A full list must not prevent the refusal of all clients.
+        guard list.count <= max(Self.networksMax, before.count) || networks == .everything else {
             return .rejected(
                 .limitReached(
                     """
