@@ -372,9 +372,9 @@ def test_password_alone_does_not_sign_in_after_the_loss_of_the_second_factors_ke
     # The factors must not be in a corrupt block of the file.
     for number in range(10):
         anna.send(room, str(number), secrets.token_hex(8_000))
-    _add_authenticator(_enter_password([node.port], "anna"))
     # The start after the loss must pause this integration without its key.
     webhooks.add_incoming(node, "builds", anna, room)
+    _add_authenticator(_enter_password([node.port], "anna"))
     _lose_newest_keys(node)
     admit_clients(node)
     assert _json(node, "keys", "status")["server_key_generation"] == 0
