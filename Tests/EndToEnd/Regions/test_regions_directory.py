@@ -87,5 +87,6 @@ def test_memberships_administration_and_restores_work_during_a_cut(cluster, cont
 
     cluster.heal()
     eventually(lambda: _rooms(mei) & {office, sales, lobby} == {office, sales}, "the memberships arrive", 60)
-    li.join(lobby)
+    # Each link reconnects by itself, so the memberships can arrive before this node accepts writes to the other region.
+    eventually(lambda: li.connection.request("POST", li.room_path(lobby, "join"), {}).status != 503, "the cut ends", 10)
     assert joined(home, lobby) == {"anna", "li"}
