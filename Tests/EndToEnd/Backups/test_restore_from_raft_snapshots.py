@@ -301,5 +301,5 @@ def test_accepted_loss_after_a_raft_snapshot_keeps_the_snapshot(context):
     found = json.loads(node.cli("log", "verify", "--json", *offline, check=False).stdout)
     assert "corrupt_snapshots" not in found, found
     losses = {one["loss_id"] for one in found["corrupt"]}
-    node.cli("log", "accept-loss", *offline, "--confirm-loss", *losses)
+    node.cli("log", "accept-loss", *offline, "--keep-sessions", "--confirm-loss", *losses)
     _check_serves(node.start(), anna, room, messages)
