@@ -22,6 +22,17 @@ def _verify(key, target):
     return subprocess.run(command, capture_output=True, text=True)
 
 
+def _wait_until_advanced(node):
+    """Waits until the backup, which may be unhealthy, has all earlier writes. Returns the status of its target."""
+    now = int(time.time() * 1_000)
+    # An idle server writes a manifest only every five minutes.
+    Client.register(node.port, f"user{now}")
+    return eventually(
+        lambda: backup_status(node)["targets"][0], "the backup advances", 60,
+        until=lambda one: (one.get("restorable_until") or 0) > now,
+    )  # fmt: skip
+
+
 def _restored(context, name, key, place, moment=None, has_stolen_signature=False, **options):
     node = context.node(name, settings=FEW)
     result = restore(node, key, place, moment, **options)
@@ -101,10 +112,7 @@ def test_backup_advances_while_the_base_backup_after_a_theft_is_incomplete(conte
         anna = Client.login(node.port, anna.user)
         anna.send(room, theft, f"after the {theft} theft")
         sent, messages = time.time() * 1_000, read_messages(anna, room)
-        status = eventually(
-            lambda: backup_status(node)["targets"][0], "the backup advances", 60,
-            until=lambda one: (one.get("restorable_until") or 0) > sent,
-        )  # fmt: skip
+        status = _wait_until_advanced(node)
         assert status["new_base_bytes"] == 0 and not status["healthy"]
         new = _restored(context, theft, old_key, target, has_stolen_signature=True)
         # The thief can forge this source with a session of its own.
@@ -131,8 +139,7 @@ def test_restore_warns_if_a_thief_has_put_back_a_pinned_manifest_from_after_the_
     wait_for_backup(node)
     obstacle = block_next_base_backup(target)
     node.cli("keys", "rotate", "--cluster", "--compromised", "--yes", timeout=120)
-    rotated = time.time() * 1_000
-    eventually(lambda: (backup_status(node)["targets"][0].get("restorable_until") or 0) > rotated, "the backup advances", 60)
+    _wait_until_advanced(node)
     node.stop()
     copy = shutil.copytree(target, context.scratch / "copy")
     obstacle.rmdir()
