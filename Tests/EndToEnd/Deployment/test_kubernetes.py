@@ -142,9 +142,10 @@ def _restore_after_losing_all_volumes(release):
     release.kubectl("rollout", "status", "statefulset/warbler", "--timeout=240s")
     release.await_members(3)
     with release.account.clone() as client:
-        assert refusal(client.sync).status == 403
+        whoami = "/_matrix/client/v3/account/whoami"
+        assert refusal(client.get, whoami).status == 403
         release.exec("warbler", "access", "remove", "0.0.0.0/0", "::/0")
-        eventually(lambda: refusal(client.sync).status == 401, "the clients are admitted")
+        eventually(lambda: refusal(client.get, whoami).status == 401, "the clients are admitted")
     release.account = release.account.login(release.account.connection.port, "anna", PASSWORD)
     with release.account.clone() as client:
         assert media.download(client, release.picture) == media.png(640, 480)
