@@ -18,11 +18,13 @@ from harness.backups import (
 )
 from harness.cluster import Cluster
 from harness.eventually import eventually
+from harness.groups import joined
 from harness.matrix import Client, Refused
 from harness.media import content, download, upload
 from harness.messages import read_messages
 from harness.raft_snapshots import await_snapshots
 from harness.rclone import serve_webdav
+from harness.webhooks import invite
 
 
 def _settings(**testing):
@@ -264,6 +266,30 @@ def test_restore_passes_a_gap_only_on_request_and_then_ends_sessions(context):
     kept = read_messages(anna, server.room)
     assert len(kept) == len(messages) - 1 and all(one in messages for one in kept), kept
     anna.send(server.room, "again", "and on we go")
+
+
+@pytest.mark.timeout(240)
+def test_name_of_an_account_that_is_lost_in_a_gap_stays_taken(context):
+    server = Server(context, context.node(settings=_settings()).start())
+    server.send()
+    before = set((server.target / "log").iterdir())
+    eve = Client.register(server.node.port, "eve")
+    server.node.cli("user", "create", "fred", "--generate-password")
+    server.send()
+    gap = set((server.target / "log").iterdir()) - before
+    server.node.cli("role", "assign", "fred", "administrator")
+    invite(server.anna, server.room, eve.user)
+    eve.join(server.room)
+    server.send()
+    server.node.kill()
+    for file in gap:
+        file.unlink()
+
+    node, _ = server.restored(accept_loss=True)
+    for name in ("eve", "fred"):
+        with pytest.raises(Refused, match="M_USER_IN_USE"):
+            Client.register(node.port, name)
+    eventually(lambda: joined(node, server.room) == {"anna"}, "the lost user has left the room")
 
 
 @pytest.mark.timeout(240)

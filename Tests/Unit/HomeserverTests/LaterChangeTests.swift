@@ -341,6 +341,76 @@ struct LaterChangeTests {
     }
 }
 
+@Suite("Lost accounts")
+struct LostAccountTests {
+    private static let map = PartitionMap(count: 1)
+    private static let device = DeviceAdded(
+        userID: "@a:t",
+        deviceID: "D",
+        tokenMAC: [1],
+        createdAt: 1,
+        sealedName: [],
+        networks: []
+    )
+
+    private static func account(keyID: UInt64) -> Fact {
+        .accountCreated(
+            AccountCreated(
+                userID: "@a:t",
+                keyID: keyID,
+                createdAt: 5,
+                isAdministrator: false,
+                encryptedCredentials: []
+            )
+        )
+    }
+
+    /// Returns the facts that a recovery appends to a partition. A new key has the ID 77.
+    private func appended(after facts: [Fact], to partition: PartitionID? = nil) -> [Fact] {
+        let home = Self.map.hashPartition(of: UserID(trusted: "@a:t"))
+        var changes = RestoredChanges()
+        changes.isConsistentCut = false
+        changes.recordKey(
+            3,
+            kind: .user,
+            secret: SecretKey(drawnBy: { .init(repeating: 1, count: $0) })
+        )
+        for fact in facts { changes.recordRestored(fact, of: home) }
+        changes.retireLostAccounts(in: Self.map, of: ServerName(trusted: "t"), at: 5) {
+            [UInt64](repeating: 77, count: $0)
+        }
+        return changes.facts(of: partition ?? home, hasGaps: false)
+    }
+
+    private let deactivation = Fact.accountDeactivated(
+        AccountDeactivated(userID: "@a:t", erased: false)
+    )
+
+    @Test("A name with a join, a role or a device gets a deactivated account")
+    func traces() {
+        let join = member("$j", "join", by: "@a:t")
+        #expect(appended(after: [join]) == [Self.account(keyID: 3), deactivation])
+        let role = Fact.roleSet(RoleSet(userID: "@a:t", row: RoleRow(role: .owner)))
+        #expect(appended(after: [role]) == [Self.account(keyID: 77), deactivation])
+        let removal = Fact.devicesRemoved(DevicesRemoved(userID: "@a:t", deviceIDs: ["D"]))
+        let expected: [Fact] = [Self.account(keyID: 77), removal, deactivation]
+        #expect(appended(after: [.deviceAdded(Self.device)]) == expected)
+    }
+
+    @Test("An invited name stays free, and an existing account stays active")
+    func others() {
+        #expect(appended(after: [member("$i", "invite")]).isEmpty)
+        #expect(appended(after: [Self.account(keyID: 3), .deviceAdded(Self.device)]).isEmpty)
+    }
+
+    @Test("The replacement of a regional account is in the account's partition")
+    func regional() {
+        let home = Fact.accountHome(AccountHome(of: "@a:t", in: PartitionID(9)))
+        let facts = appended(after: [home, member("$j", "join", by: "@a:t")], to: PartitionID(9))
+        #expect(facts == [Self.account(keyID: 3), home, deactivation])
+    }
+}
+
 extension Fact {
     fileprivate func moved(to room: RoomID) -> Fact {
         guard case .eventAppended(let fact) = self else { return self }

@@ -291,8 +291,7 @@ struct RestoredLogs {
 
     private func isBulk(_ entry: LogEntry) -> Bool {
         guard let kind = EntryBody.firstKind(of: entry.body) else { return false }
-        // Restored events matter only if later events exist.
-        return kind == EventAppended.kind ? !isPointInTime : Self.bulkKinds.contains(kind)
+        return kind == EventAppended.kind ? !changes.needsEvents : Self.bulkKinds.contains(kind)
     }
 
     /// Collects the changes that outlast the restore. The entries are from after the restore point,
@@ -408,7 +407,26 @@ struct RestoredLogs {
         if let tail = keyLog?.tail { keyLog?.markDurable(tail) }
     }
 
+    private mutating func retireLostAccounts() throws {
+        var newKeys: [SnapshotKey] = []
+        let end = manifest.nextKeyID - 1
+        changes.retireLostAccounts(
+            in: PartitionMap(count: Int(manifest.partitions)),
+            of: ServerName(trusted: manifest.serverName),
+            at: WallTime.now
+        ) { count in
+            // These IDs lie in the range that the restore skips.
+            newKeys = (end - UInt64(count)..<end).map {
+                let secret = SecretKey(drawnBy: Entropy.bytes)
+                return SnapshotKey(id: $0, live: .init(kind: .room, epoch: 1, secret: secret))
+            }
+            return newKeys.map(\.id)
+        }
+        try take(newKeys)
+    }
+
     mutating func finish() throws -> [WatermarkEntry] {
+        try retireLostAccounts()
         if serverKeys.areStolen {
             keys.append(serverKeys.replacement(id: manifest.nextKeyID - 1))
             changes.require(.integrations)

@@ -18,9 +18,12 @@ package struct RestoredChanges {
     package private(set) var retainedFiles: [PartitionID: [Fact]] = [:]
     /// The time after which erasures and purges are undone, if the administrator asked for that.
     package var keysTime: WallTime?
-    /// Whether the administrator chose the restore point. Only then are the restored events and the
-    /// keys needed.
+    /// Whether the administrator chose the restore point. Only then are the keys needed.
     package var isPointInTime = false
+    /// Whether the restored logs form a consistent cut. Otherwise, accounts may be lost.
+    package var isConsistentCut = true
+    /// Whether the restored events must be processed.
+    package var needsEvents: Bool { isPointInTime || !isConsistentCut }
     /// The later changes that the administrator discards.
     package var discards: [LaterChange.Selector] = []
     /// The untrusted changes that the administrator confirms, or nil unless the restore follows an
@@ -50,6 +53,7 @@ package struct RestoredChanges {
     /// The deletions that did not happen, because a later Raft snapshot contains their rows.
     private var excludedDeletions: Set<Fact> = []
     private var rooms = RestoredRooms()
+    private var lost = LostAccounts()
     /// The files that were quarantined after the restore point and not released again.
     private var laterQuarantines: [PartitionID: Set<ByteString>] = [:]
 
@@ -76,6 +80,7 @@ package struct RestoredChanges {
     /// Processes a key of the source. The kind and the secret of a destroyed key are nil.
     package mutating func recordKey(_ id: UInt64, kind: WrappedKind?, secret: SecretKey?) {
         if secret == nil { destroyedKeys.insert(id) }
+        if secret != nil, !isConsistentCut { lost.liveKeys.insert(id) }
         guard isPointInTime, let secret else { return }
         keys[id] = secret
         if kind?.isServerKeyGeneration == true { generations.insert(id) }
@@ -93,6 +98,7 @@ package struct RestoredChanges {
         if let fact = try Fact(controlRowOf: table, &key, value) {
             return recordRestored(fact, of: partition)
         }
+        if !isConsistentCut { try lost.record(rowOf: table, key, value) }
         switch table {
         case .account:
             guard let user = key.last(as: UserID.self) else { return }
@@ -101,12 +107,12 @@ package struct RestoredChanges {
             guard let room = key.last(as: RoomID.self) else { return }
             let row = try RoomRow(Array(value))
             recordOwner(ByteString(room), of: row.keyID)
-            if isPointInTime { rooms.recordRestored(room, row, of: partition) }
+            if needsEvents { rooms.recordRestored(room, row, of: partition) }
         case .timeline:
-            guard isPointInTime, let number = key.u64() else { return }
+            guard needsEvents, let number = key.u64() else { return }
             rooms.recordRestored(try TimelineRow(Array(value)), in: number, of: partition)
         case .membership:
-            if isPointInTime { rooms.recordDelivery(of: try MembershipRow(Array(value)).eventID) }
+            if needsEvents { rooms.recordDelivery(of: try MembershipRow(Array(value)).eventID) }
         default: try sessions[partition, default: .init()].recordRestored(rowOf: table, &key, value)
         }
     }
@@ -114,6 +120,7 @@ package struct RestoredChanges {
     /// Processes a fact from before the restore point.
     package mutating func recordRestored(_ fact: Fact, of partition: PartitionID) {
         require(fact.requiredLevel)
+        if !isConsistentCut { lost.record(fact) }
         switch fact.restoreRule {
         case .undoAccount(let account):
             recordRestored(account.row, of: account.userID, in: partition)
@@ -123,11 +130,11 @@ package struct RestoredChanges {
             }
         case .undoRoom(let room):
             recordOwner(ByteString(room.roomID), of: room.keyID)
-            if isPointInTime { rooms.recordRestored(room) }
+            if needsEvents { rooms.recordRestored(room) }
         case .keepModeration(let appended):
-            if isPointInTime { rooms.recordRestored(appended.event, in: appended.roomID) }
+            if needsEvents { rooms.recordRestored(appended.event, in: appended.roomID) }
         case .followRoom(let message):
-            if isPointInTime { rooms.recordDelivery(of: message.eventID) }
+            if needsEvents { rooms.recordDelivery(of: message.eventID) }
         case .undoFinalization(let change): require(change.level)
         case .narrowGroups(let change): groups.recordRestored(change)
         case .narrowRole(let change): roles.recordRestored(change)
@@ -374,6 +381,35 @@ package struct RestoredChanges {
         keep(.approvalSet(ApprovalSet(id: hexadecimal(draw(6)), row: row)), of: .control)
     }
 
+    /// Replaces each lost account with a deactivated one. Call it after the last entry.
+    ///
+    /// - Parameter makeKeys: Creates the given number of user keys, and returns their IDs.
+    package mutating func retireLostAccounts(
+        in map: PartitionMap,
+        of server: ServerName,
+        at time: WallTime,
+        makeKeys: (Int) -> [UInt64]
+    ) {
+        // The server creates its own account again, and no user can take that name.
+        let accounts = lost.keyIDs.filter { user, _ in
+            user.serverName == server.raw && user != .serverNoticesUser(of: server)
+                && !sessions.values.contains { $0.accounts[user] != nil }
+        }
+        var newKeys = makeKeys(accounts.values.count { !lost.liveKeys.contains($0) })
+        for (user, keyID) in accounts.sorted(by: { $0.key < $1.key }) {
+            let created = AccountCreated(
+                userID: user,
+                keyID: lost.liveKeys.contains(keyID) ? keyID : newKeys.removeLast(),
+                createdAt: time,
+                isAdministrator: false,
+                encryptedCredentials: []
+            )
+            let home = lost.homes[user]
+            sessions[home ?? map.hashPartition(of: user), default: .init()]
+                .retire(created, regionalHome: home)
+        }
+    }
+
     // MARK: Results
 
     /// The selectors in `discards` that match no later change.
@@ -445,13 +481,10 @@ package struct RestoredChanges {
         lostAt time: WallTime? = nil
     ) -> [Fact] {
         var restored = sessions[partition] ?? RestoredSessions()
-        if hasGaps || time != nil {
-            restored.endAll(keepingDevices: !hasGaps && level >= SessionsEnded.introduced)
-        }
+        let hasSoftLogout = level >= SessionsEnded.introduced
+        if hasGaps || time != nil { restored.endAll(keepingDevices: !hasGaps && hasSoftLogout) }
         // The time is larger than any password version that the lost entries have counted up to.
-        if let time, level < SessionsEnded.introduced {
-            restored.discardPasswordVersions(upTo: time.milliseconds)
-        }
+        if let time, !hasSoftLogout { restored.discardPasswordVersions(upTo: time.milliseconds) }
         let holds = (laterHolds[partition] ?? [:]).sorted { $0.key < $1.key }
         let erased = erasedAccounts(in: [restored]).keys.sorted()
         var facts = restored.finish(deactivating: erased)
@@ -460,7 +493,7 @@ package struct RestoredChanges {
             Fact.mediaQuarantined(MediaQuarantined(mediaID: $0.raw, isQuarantined: true))
         }
         facts += pendingLockFacts(of: partition)
-        guard let time, level >= SessionsEnded.introduced else { return facts }
+        guard let time, hasSoftLogout else { return facts }
         return facts
             + restored.accounts.keys.sorted().map { user in
                 .sessionsEnded(

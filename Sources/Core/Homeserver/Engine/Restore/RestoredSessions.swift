@@ -12,6 +12,8 @@ struct RestoredSessions {
     private(set) var devices: [UserID: Set<DeviceID>] = [:]
     /// The accounts that exist at the restore point.
     private(set) var accounts: [UserID: AccountRow] = [:]
+    /// The facts that create the replacement of each lost account.
+    private var replacements: [UserID: [Fact]] = [:]
     /// The names that belong to another account in some later timeline.
     private var reusedNames: Set<UserID> = []
     /// The account that the audit entry of the current later entry names.
@@ -332,6 +334,15 @@ struct RestoredSessions {
         keepLatest(.accountLocked(locks), for: .locks(user))
     }
 
+    /// Creates the replacement of a lost account, which `finish` then deactivates.
+    mutating func retire(_ created: AccountCreated, regionalHome: PartitionID?) {
+        let user = created.userID
+        accounts[user] = created.row
+        replacements[user] = [.accountCreated(created)]
+        guard let regionalHome else { return }
+        replacements[user]?.append(.accountHome(AccountHome(of: user, in: regionalHome)))
+    }
+
     /// Ends every session, because it is unknown which ones were revoked.
     ///
     /// - Parameter keepingDevices: Whether the caller ends the devices' sessions with a soft logout.
@@ -368,13 +379,15 @@ struct RestoredSessions {
         )
     }
 
-    /// Returns the later deactivations that stay in effect, as the ID of each user's key.
+    /// Returns the accounts that the restore deactivates, as the ID of each user's key.
     func erasedAccounts(destroyedKeys: Set<UInt64>, pending: Set<ByteString>) -> [UserID: UInt64] {
         var erased: [UserID: UInt64] = [:]
         for (user, account) in accounts where !account.isDeactivated {
             let isErased = deactivations[user].map { $0 || pending.contains(ByteString(user)) }
             // The source can lack the entries of an erasure whose keys it has destroyed.
-            if isErased == true || destroyedKeys.contains(account.keyID) {
+            if isErased == true || destroyedKeys.contains(account.keyID)
+                || replacements[user] != nil
+            {
                 erased[user] = account.keyID
             }
         }
@@ -412,7 +425,8 @@ struct RestoredSessions {
             )
         }
         let kept: [Fact] = revocations.sorted { $0.key < $1.key }.map(\.value)
-        return kept + voided + deactivated
+        let created: [Fact] = replacements.sorted { $0.key < $1.key }.flatMap(\.value)
+        return created + kept + voided + deactivated
     }
 }
 
