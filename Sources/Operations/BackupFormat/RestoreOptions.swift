@@ -165,22 +165,6 @@ package struct RestoreOptions: ParsableArguments, Sendable {
         }
     }
 
-    /// Returns the steps that admit clients to the restored server, or nil if it admits them at once.
-    ///
-    /// - Parameter suffix: The options with which `warbler` reaches the server.
-    package func admissionNotice(at level: FeatureLevel, suffix: String = "") -> String? {
-        guard !keepSessions else { return nil }
-        return """
-            All users are signed out, and the server refuses all clients. Integrations and the \
-            links of groups to private rooms are paused. Repeat the locks and other revocations \
-            that the backup has missed, and then admit clients:
-
-              warbler access remove 0.0.0.0/0 ::/0\(suffix)
-
-            See `warbler guide AdmitClients` for the remaining steps.
-            """ + (deviceWarning(at: level).map { "\n" + $0 } ?? "")
-    }
-
     /// Returns a warning if the restored data has a level that lacks the soft logout.
     package func deviceWarning(at level: FeatureLevel) -> String? {
         guard !keepSessions, level < SessionsEnded.introduced else { return nil }

@@ -64,7 +64,7 @@ def test_drills_and_trial_restores_write_nothing_until_the_printed_command_runs(
     assert done.returncode == 0 and not backup_status(machine)["targets"], done
     assert _state(remote.directory) == before
 
-    admitted = machine.run(*shlex.split(re.search("warbler (access remove .*)", done.stdout)[1]))
+    admitted = machine.run(*shlex.split(re.search("`warbler (access remove .*?)`", done.stdout)[1]))
     assert admitted.returncode == 0, admitted
     anna = Client.login(machine.port, anna.user)
     anna.send(room, "after", "after")

@@ -78,7 +78,7 @@ def test_restore_does_not_undo_the_revocations_that_its_source_missed(context, s
 
     new = context.node("new", settings=settings)
     done = restore(new, key, copy, moment, keep_sessions=False)
-    assert done.returncode == 0 and "warbler access remove" in done.stderr, done.stderr
+    assert done.returncode == 0 and "refuses all clients" in done.stderr, done.stderr
     _check_admission(new.start(), anna, room, messages)
     _check_paused(new)
 

@@ -312,7 +312,8 @@ package struct RestoreCluster {
                 """
             )
         }
-        if let notice = options.admissionNotice(at: written.level) { writeError(notice) }
+        if !options.keepSessions { writeError(AdmissionNotice.signedOut) }
+        if let warning = options.deviceWarning(at: written.level) { writeError(warning) }
         return [
             "server_name": .string(manifest.serverName),
             "partitions": .integer(Int64(manifest.partitions)),

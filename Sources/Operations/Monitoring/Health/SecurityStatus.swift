@@ -19,11 +19,9 @@ package struct SecurityStatus {
     /// The `security` section of `warbler status`.
     package func report(deniesAllAddresses: Bool) -> StatusResponse.Security {
         let server = configuration.server
-        let denial =
-            "The IP rules refuse all clients, as they do after a restore or a loss of data. Repeat "
-            + "the lost locks, and then run `warbler access remove 0.0.0.0/0 ::/0`."
         let warnings = [
-            deniesAllAddresses ? denial : nil, configuration.mfaWarning, thumbnailWarning,
+            deniesAllAddresses ? AdmissionNotice.warning() : nil, configuration.mfaWarning,
+            thumbnailWarning,
             configuration.testingWarning,
         ].compactMap { $0 }
         return .init(

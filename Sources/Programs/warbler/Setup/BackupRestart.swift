@@ -2,7 +2,6 @@ import AdminProtocol
 import ArgumentParser
 import BackupFormat
 import Glibc
-import Primitives
 
 /// The last step of `warbler setup --restore`. It starts backups only after an answer at a
 /// terminal, because a trial restore must not take over the targets of the original server.
@@ -16,21 +15,11 @@ struct BackupRestart {
 
     func run() throws {
         let file = try RecoveryOption.parse(["--recovery-file", recoveryFile]).readExisting()
-        let option =
-            installation.isDefault ? "" : " --config " + shellQuoted(installation.configurationFile)
-        let status = try NodeOptions.parse(["--socket", socket]).call(
-            \.clusterStatus,
-            ClusterStatusRequest()
-        )
-        let level = FeatureLevel(UInt8(clamping: status.upgrade.featureLevel))
-        if let notice = options.admissionNotice(at: level, suffix: option) {
-            Terminal.show("\n" + notice)
-        }
         Terminal.show("\nThe restored server has no backup yet. Check the restored data first.")
         // An attacker who had the storage credentials could write to the old targets.
         let commands = try options.asOf != nil ? startInNewTarget(replacing: file) : resume(file)
         guard !commands.isEmpty else { return }
-        let lines = commands.map { "\n  warbler backup \($0)\(option)" }
+        let lines = commands.map { "\n  warbler backup \($0)\(installation.configOption)" }
         Terminal.show("No backup was started. To complete the restore, run:\n" + lines.joined())
     }
 

@@ -1,3 +1,4 @@
+import AdminProtocol
 import Configuration
 import Glibc
 import Platform
@@ -29,6 +30,8 @@ struct Installation {
     }
     var isConfigured: Bool { exists(configurationFile) }
     var setupCommand: String { "warbler setup" + (isDefault ? "" : " --config-dir \(directory)") }
+    /// The option with which other commands reach this installation, with a leading space.
+    var configOption: String { isDefault ? "" : " --config " + shellQuoted(configurationFile) }
 
     /// Loads and validates the configuration, or the defaults if there is none, with changes.
     func configuration(with settings: Settings = [:]) throws -> Configuration {

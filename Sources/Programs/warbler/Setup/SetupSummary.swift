@@ -15,7 +15,7 @@ struct SetupSummary {
     func show(owner: String) {
         let paragraphs: [String?] = [
             "\nWarbler is running.", fields, pathHint, keyWarning, nodes, proxyHint, emailHint,
-            webClientHint,
+            webClientHint, refusalWarning,
             link(forOwner: owner),
         ]
         Terminal.show(paragraphs.compactMap { $0 }.joined(separator: "\n\n"))
@@ -94,6 +94,12 @@ struct SetupSummary {
         }
         return
             "Element Web is installed. To serve it, run:\n\n  \(command) \(WebClientRelease.packaged.path)"
+    }
+
+    private var refusalWarning: String? {
+        let warnings = try? configuration.call(\.status, NoArguments()).node?.security.warnings
+        guard warnings?.contains(AdmissionNotice.warning()) == true else { return nil }
+        return "Warning: " + AdmissionNotice.warning(options: cluster.first.configOption)
     }
 
     private var emailHint: String? {
