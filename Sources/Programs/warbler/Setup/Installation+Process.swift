@@ -90,10 +90,14 @@ extension Installation {
     func waitUntilReady(_ configuration: Configuration) throws {
         let start = MonotonicTime.now
         var nextReport: UInt64 = 10
+        // A process has no command line while it executes itself again, as it does in a recovery.
+        let process = runningProcess
         while true {
             let status = Self.status(configuration)
             if status?.ready == true { return }
-            guard status != nil || runningProcess != nil else { throw startFailure() }
+            guard status != nil || process.map(hasExited) == false || runningProcess != nil else {
+                throw startFailure()
+            }
             let seconds = MonotonicTime.now.milliseconds(since: start) / 1_000
             guard seconds < 1_800 else {
                 throw SetupError(
@@ -134,15 +138,19 @@ extension Installation {
         if let id = detachedProcess {
             guard kill(id, SIGTERM) == 0 else { throw SetupError(cannot: "stop process \(id)") }
             let deadline = MonotonicTime.now.adding(milliseconds: 60_000)
-            // The ports and the lock are free once only the zombie of the main thread remains.
-            while case let status = readText("/proc/\(id)/status"), !status.isEmpty,
-                !(status.contains("State:\tZ") && status.contains("Threads:\t1\n"))
-            {
+            while !hasExited(id) {
                 if MonotonicTime.now > deadline { kill(id, SIGKILL) }
                 usleep(50_000)
             }
         }
         unlink(pidFile)
+    }
+
+    /// Returns whether a process has released its ports and its lock, which is the case once only
+    /// the zombie of its main thread remains.
+    private func hasExited(_ id: pid_t) -> Bool {
+        let status = readText("/proc/\(id)/status")
+        return status.isEmpty || status.contains("State:\tZ") && status.contains("Threads:\t1\n")
     }
 
     private func journalCommand(lines: Int) -> [String] {
