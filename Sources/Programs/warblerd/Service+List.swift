@@ -318,7 +318,6 @@ extension Service {
         try made.localLocks.load()
         commands.withLock { $0 = made }
         try made.replaceLostServerKeys(logger)
-        try made.endSessionsAfterLoss(logger)
         watchLocalConditions(core, frontend, directory)
         made.attach(to: alerts)
         return made

@@ -124,7 +124,41 @@ final class Service: Sendable {
         logSizes(of: frontend.server.settings)
         let files = try openFiles()
         notifier.reportStarted()
+        if let time = try LossMarker.read(in: directory) {
+            return try completeAcceptedLoss(after: time, files)
+        }
         try serve(files, frontend, admin, signals)
+    }
+
+    /// Runs the recovery that follows `warbler log accept-loss`. The process then restarts.
+    private func completeAcceptedLoss(after time: HybridTimestamp, _ files: NodeFiles) throws {
+        logger.log(
+            .notice,
+            "recovering after an accepted loss; peers are not contacted",
+            [.file: LogValue(LossMarker.path(in: files.directory))]
+        )
+        // The lost entries may have removed a peer.
+        let (view, keyRings, monitorJobs, alertJobs) =
+            try startCluster(files, ChangeFeed { _ in }, connectsToPeers: false)
+        jobs.stop(monitorJobs + alertJobs)
+        // A key erasure could destroy a wrap key that the copy still needs.
+        keyRings.thread.stop()
+        let recovery = ClusterRecovery(
+            view: view,
+            files: files,
+            configuration: configuration,
+            mode: mode
+        )
+        do {
+            try recovery.completeAcceptedLoss(after: time) { percent in
+                logger.log(.info, "starting", [.status: LogValue("recovery \(percent)% complete")])
+            }
+        } catch { throw StartFailure(error) }
+        logger.log(
+            .warning,
+            "sessions ended after an accepted loss",
+            [.status: LogValue(AdmissionNotice.signedOut)]
+        )
     }
 
     private func logSizes(of http: HTTPSettings) {
@@ -275,7 +309,8 @@ final class Service: Sendable {
     /// the node waits for its peers.
     private func startCluster(
         _ files: NodeFiles,
-        _ feed: ChangeFeed
+        _ feed: ChangeFeed,
+        connectsToPeers: Bool = true
     ) throws -> (ClusterView, ClusterKeyRingService, monitorJobs: [Job], alertJobs: [Job]) {
         let cluster = try ClusterLinks(
             files,
@@ -308,7 +343,7 @@ final class Service: Sendable {
             upgrades: UpgradeCoordinator(configuration, logger),
             auditMonitor: AuditDivergenceMonitor(cluster)
         )
-        try cluster.connect(node, joins: admission)
+        if connectsToPeers { try cluster.connect(node, joins: admission) }
         let monitors = startMonitors(view, files)
         let alertJobs = alerts.start(view, health)
         jobs.start(monitors + alertJobs)

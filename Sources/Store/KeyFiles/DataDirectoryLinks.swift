@@ -12,8 +12,7 @@ package enum DataDirectoryLinks {
         "before": 3, "divergence": 0, "fenced": 0, "identity": 0, "joining": 0, "keys": 1,
         "lock": 0, "log": 2, "loss": 0, "mark": 0, "media": 1, "rebuild": 2, "recovered": 2,
         "recovering": 0, "restoring": 1, "scrub": 0, "seal": 0, "search": 2, "seeded": 0,
-        "state": 2,
-        "thumbnails": 1, "usage": 0,
+        "state": 2, "thumbnails": 1, "usage": 0,
     ].merging(sealedNames.map { ($0, 0) }, uniquingKeysWith: max)
 
     private static let sealedNames: [String] =

@@ -1,20 +1,30 @@
 """Tests of the revocations that a backup has missed, or that a corrupt log has lost."""
 
-import json
 import os
+import re
+import secrets
+import shlex
 from functools import partial
 
 import pytest
 
-from harness.backups import export_snapshot, restore, restore_point, wait_for_backup
+from harness import write_ahead
+from harness.admin_commands import cli_json
+from harness.backups import backup_status, export_snapshot, restore, restore_point, wait_for_backup
+from harness.browser import Browser
 from harness.cluster import Cluster, admit_clients
-from harness.defaults import FEW
+from harness.corruption import flip_bit_in_file
+from harness.defaults import FEW, PASSWORD, REMOTE_ADMIN_SETTINGS
+from harness.eventually import eventually
+from harness.groups import joined
+from harness.installed import Machine
 from harness.log_tools import run_log_command, verify_log
 from harness.matrix import Client
 from harness.messages import read_messages
-from harness.node import Release
+from harness.node import NotReady, Release
 from harness.refusals import refusal, token_refusal
-from harness.webhooks import Receiver, add_outgoing
+from harness.scim import SCIM
+from harness.webhooks import Receiver, add_outgoing, invite
 from harness.wire import Transport
 
 
@@ -30,12 +40,22 @@ def _revoke(node):
     node.cli("user", "lock", "bert")
 
 
+def _lose_entries_since_start(data):
+    """Truncates the write-ahead log of a stopped node, which holds only its header and those entries."""
+    os.truncate(max((data / "log").glob("*.log")), 4096)
+
+
+def _accept_loss(node):
+    loss_ids = [row["loss_id"] for row in verify_log(node, status=2)["corrupt"]]
+    return run_log_command(node, "accept-loss", "--confirm-loss", *loss_ids, status=0)
+
+
 def _check_admission(node, anna, room, messages, is_soft=True):
     """Follows "Admit the clients", and checks that neither revoked user has access at any time."""
     stolen = partial(anna.clone(node.port).get, "/_matrix/client/v3/account/whoami")
     assert refusal(stolen).status == refusal(Client.login, node.port, "bert").status == 403
-    assert "refuse all clients" in node.cli("status", check=False).stdout
-    assert not json.loads(node.cli("user", "show", "bert", "--json").stdout)["locked"], "the lock was not lost"
+    assert "warbler access remove" in node.cli("status", check=False).stdout
+    assert not cli_json(node, "user", "show", "bert")["locked"], "the lock was not lost"
     node.cli("user", "lock", "bert")
     admit_clients(node)
     assert refusal(Client.login, node.port, "bert").errcode == "M_USER_LOCKED"
@@ -48,8 +68,8 @@ def _check_admission(node, anna, room, messages, is_soft=True):
 
 
 def _check_paused(node):
-    assert json.loads(node.cli("retention", "status", "--json").stdout)["paused"]
-    listed = json.loads(node.cli("integration", "list", "--json").stdout)["integrations"]
+    assert cli_json(node, "retention", "status")["paused"]
+    listed = cli_json(node, "integration", "list")["integrations"]
     assert [one["state"] for one in listed] == ["paused"]
 
 
@@ -105,12 +125,144 @@ def test_accepted_loss_does_not_undo_the_revocations_in_the_lost_entries(context
     anna, room, messages = _prepare(node)
     if is_finalized:
         add_outgoing(node, "hook", Receiver(context), anna, anna.create_room())
-    # After a restart, the write-ahead log contains only its header and the later entries.
     _revoke(node.restart_as(Release.CURRENT))
     node.stop()
-    os.truncate(max((node.data / "log").glob("*.log")), 4096)
-    loss_ids = [row["loss_id"] for row in verify_log(node, status=2)["corrupt"]]
-    assert "signs out all users" in run_log_command(node, "accept-loss", "--confirm-loss", *loss_ids, status=0).stderr
+    _lose_entries_since_start(node.data)
+    assert "signs out all users" in _accept_loss(node).stderr
     _check_admission(node.start(), anna, room, messages, is_soft=is_finalized)
+    assert cli_json(node, "retention", "status")["paused"]
     if is_finalized:
         _check_paused(node)
+
+
+@pytest.mark.ci
+@pytest.mark.timeout(120)
+def test_accepted_loss_revives_no_token_invitation_or_group_link(context):
+    cluster = Cluster(context, 1, REMOTE_ADMIN_SETTINGS)
+    node = cluster.nodes["a"]
+    scim, join_token = SCIM.with_new_owner(node), cluster.token("b")
+    invitation = cli_json(node, "user", "invite", "ben", "--admin")["link"]
+    room = cli_json(node, "room", "create", "Board")["room_id"]
+    node.cli("group", "create", "Board")
+    node.cli("group", "link", "Board", room)
+
+    def statuses():
+        return scim.request("GET", "/Users").status, Browser([node.port]).open(invitation).status
+
+    node.stop()
+    node.start()
+    assert statuses() == (200, 200)
+    node.cli("token", "revoke", scim.id)
+    node.cli("invitation", "revoke", "ben")
+    node.cli("cluster", "token", "revoke", "b")
+    refused = statuses()
+    assert 200 not in refused
+    node.stop()
+    _lose_entries_since_start(node.data)
+    _accept_loss(node)
+
+    admit_clients(node.start())
+    assert statuses() == refused
+    assert not [user for user in cli_json(node, "user", "list")["users"] if user["deactivated"]]
+    assert "warbler setup --join" in node.cli("cluster", "add", "c", "--address", "127.0.0.1").stdout
+    assert "b" not in [token["name"] for token in cli_json(node, "cluster", "token", "list")["tokens"]]
+    assert cluster.join(cluster.make("b"), join_token).returncode != 0
+    assert [link["state"] for link in cli_json(node, "group", "show", "Board")["links"]] == ["paused"]
+
+
+@pytest.mark.timeout(120)
+def test_recovery_after_an_accepted_loss_discards_no_unconfirmed_entry(context):
+    node = context.node(settings=FEW).start()
+    prepared = _prepare(node)
+    node.stop()
+    _revoke(node.start())
+    node.stop()
+    _lose_entries_since_start(node.data)
+    first = verify_log(node, status=2)["corrupt"][0]["loss_id"]
+    assert "all losses together" in run_log_command(node, "accept-loss", "--confirm-loss", first, status=1).stderr
+    # An interrupted acceptance leaves only the marker.
+    (node.data / "loss-accepted").touch()
+    with pytest.raises(NotReady, match="accept-loss"):
+        node.start()
+    _accept_loss(node)
+    _check_admission(node.start(), *prepared)
+
+
+@pytest.mark.ci
+@pytest.mark.timeout(120)
+def test_name_of_a_lost_account_passes_no_access_to_another_user(context):
+    node = context.node(settings=FEW).start()
+    anna, room, _ = _prepare(node)
+    filler = anna.create_room()
+    node.stop()
+    anna = anna.clone(node.start().port)
+
+    def separate_writes():
+        """Keeps the writes before and after the call in different blocks of the write-ahead log."""
+        for _ in range(20):
+            anna.send(filler, secrets.token_hex(8), secrets.token_hex(1_500))
+
+    separate_writes()
+    begin = write_ahead.largest(node)[1]
+    for name in ("eve", "fred", "gina", "hugo", "ida"):
+        node.cli("user", "create", name, input=PASSWORD + "\n")
+    end = write_ahead.largest(node)[1]
+    separate_writes()
+    node.cli("role", "assign", "fred", "administrator")
+    node.cli("user", "edit", "gina", "--email", "gina@corp.example")
+    invite(anna, room, anna.user.replace("anna", "hugo"))
+    eve = Client.login(node.port, "eve", PASSWORD)
+    invite(anna, room, eve.user)
+    eve.join(room)
+    node.kill()
+    wal, _ = write_ahead.largest(node)
+    for write in write_ahead.writes(node, wal):
+        if begin < write.end <= end and write.records:
+            flip_bit_in_file(wal, write.end - 1)
+    _accept_loss(node)
+
+    admit_clients(node.start())
+    users = {user["user_id"][1:].partition(":")[0]: user["deactivated"] for user in cli_json(node, "user", "list")["users"]}
+    assert users == {"anna": False, "bert": False, "eve": True, "fred": True, "gina": True, "hugo": True}
+    assert refusal(Client.register, node.port, "eve").errcode == "M_USER_IN_USE"
+    eventually(lambda: joined(node, room) == {"anna"}, "the lost user has left the room")
+    for name in ("eve", "fred"):
+        node.cli("user", "reactivate", name)
+    token_refusal(partial(eve.clone(node.port).get, "/_matrix/client/v3/account/whoami"))
+    node.cli("rebuild")
+
+
+@pytest.mark.timeout(300)
+def test_setup_starts_a_node_after_an_accepted_loss_and_the_backups_resume(context):
+    machine, key = Machine(context, "machine"), context.scratch / "recovery"
+
+    def set_up(*words):
+        done = machine.run(*machine.setup, *words)
+        assert done.returncode == 0, done
+        return done.stdout
+
+    assert "refuse all clients" not in set_up("--server-name", "warbler.test", "--listen", f"127.0.0.1:{machine.port}")
+    machine.cli("user", "create", "anna", "--generate-password")
+    machine.cli("backup", "start", context.scratch / "target", "--recovery-file", key)
+    set_up("--stop")
+    set_up()
+    machine.cli("user", "create", "bert", "--generate-password")
+    moment = restore_point()
+    wait_for_backup(machine)
+    set_up("--stop")
+    _lose_entries_since_start(machine.directory / "data")
+    proposal = machine.cli("log", "accept-loss", check=False).stderr
+    machine.cli(*shlex.split(re.search("warbler (log accept-loss .*)", proposal)[1]))
+
+    admitted = machine.run(*shlex.split(re.search("`warbler (access remove .*?)`", set_up())[1]))
+    assert admitted.returncode == 0, admitted
+    assert not backup_status(machine)["targets"]
+    machine.cli("backup", "resume", "--recovery-file", key)
+    machine.cli("user", "create", "carl", "--generate-password")
+    wait_for_backup(machine)
+    # The backup still has the lost entries, on the old timeline.
+    for name, time in (("carl", None), ("bert", moment)):
+        new = context.node(name)
+        assert restore(new, key, moment=time).returncode == 0
+        users = [user["user_id"] for user in cli_json(new.start(), "user", "list")["users"]]
+        assert users == ["@anna:warbler.test", f"@{name}:warbler.test"]

@@ -32,7 +32,6 @@ enum GoldenReconciliation {
         (.placeHold("!r:t"), "0a\(room)"),
         (.announce([.init(userID: "@a:t", roomID: "!r:t")]), "0b01\(user)\(room)"),
         (.finish, "0c"),
-        (.pauseExpiry, "0d"),
     ]
 
     static let commands = repairs.map {

@@ -21,8 +21,9 @@ extension AdminCommands {
     /// may never respond.
     static var checkTimeoutSeconds: Int { 5 }
     static var resumeAdvice: String {
-        "The restored server has no backup. Run `warbler backup resume --recovery-file FILE`. If the "
-            + "server keys were replaced, first run `warbler backup reissue`, or use an empty target."
+        "A restore or a recovery has stopped the backups. Run `warbler backup resume --recovery-file "
+            + "FILE`. If the server keys were replaced, first run `warbler backup reissue`, or use an "
+            + "empty target."
     }
 
     func backupPlans() throws(AdminFailure) -> [(target: String, plan: BackupPlan)] {

@@ -11,13 +11,13 @@ import MultiRaft
 package import NodeStorage
 import Partitions
 import Platform
-import Primitives
+package import Primitives
 import Projections
 import RocksKeyValue
 import Synchronization
 
-/// The quorum loss recovery command, which rebuilds a cluster from its surviving nodes. It runs on
-/// a node that may never become ready.
+/// The rebuild of a cluster from its surviving data, after a quorum loss or an accepted loss of log
+/// entries. It runs on a node that may never become ready.
 package struct ClusterRecovery: Sendable {
     let view: ClusterView
     let files: NodeFiles
@@ -38,10 +38,6 @@ package struct ClusterRecovery: Sendable {
     private static let replacedNotice =
         "The server keys were replaced, and all sessions have ended. Continue with "
         + "`warbler guide RespondToStolenNode`."
-    private static let lossNotice =
-        "All users are signed out, and the server refuses all clients. First repeat the locks and "
-        + "other revocations that this node has missed. Then admit clients with "
-        + "`warbler access remove 0.0.0.0/0 ::/0`. See `warbler guide AdmitClients`."
     private static let signOutNotice =
         "All users will be signed out, and clients will be refused until you admit them. "
     private static let keepNotice = "Users will stay signed in, even if their sign-out was lost. "
@@ -67,23 +63,12 @@ package struct ClusterRecovery: Sendable {
         }
         do {
             // Recovery does not share the lock of drills, because a drill can take hours.
-            let check = RebuildCheck(files, for: "recovery")
             let result = try Self.lock.withLockIfAvailable { _ in
-                try check.clear()
-                defer { try? check.clear() }
-                let store = try check.makeStore()
-                defer { try? store.close(flushing: false) }
-                var keys = try check.makeRows([.keys], in: store)
                 let status = try view.clusterStatus()
-                var survivor = try QuorumLossRecoverySource(
-                    SnapshotSource(node: node, directory: files.directory),
-                    others: status.nodes.map(\.id).filter {
-                        $0 != node.number && status.isUp($0)
-                    },
-                    by: view.links,
-                    keys: &keys
-                )
-                return try run(&survivor, request, status, progress)
+                let others = status.nodes.map(\.id).filter { $0 != node.number && status.isUp($0) }
+                return try withSurvivingData(others: others) {
+                    try run(&$0, request, status, progress)
+                }
             }
             if let result {
                 // The node restarts after the admin socket has sent this response.
@@ -95,6 +80,55 @@ package struct ClusterRecovery: Sendable {
                 "Quorum loss recovery is already in progress on this node."
             )
         } catch { throw AdminFailure.backup(error) }
+    }
+
+    /// Rebuilds the data of a single node after `warbler log accept-loss`, because the lost entries
+    /// may have contained revocations and legal holds. The result takes effect at the next start.
+    ///
+    /// Call this after the partitions have started, and before any service does.
+    ///
+    /// - Parameter time: The time up to which no entry was lost. A backup may have the lost entries,
+    ///   so a restore to a later time must read the old timeline.
+    /// - Parameter progress: Receives the percentage done once per second.
+    /// - Throws: `StartFailure` if the log has further losses, or if the disk lacks space.
+    package func completeAcceptedLoss(after time: HybridTimestamp, progress: (Int) -> Void) throws {
+        try withSurvivingData(others: []) { survivor in
+            let pointInTime = min(time, survivor.agreed?.pointInTime ?? time)
+            survivor.agreed?.pointInTime = pointInTime
+            _ = try rebuild(from: &survivor, keepsSessions: false) { percent, _ in
+                progress(percent)
+            } confirm: { survivor in
+                // The copy has blank entries in place of corrupt ones.
+                guard survivor.lost == 0, survivor.corruptCounts.values.allSatisfy({ $0 == 0 })
+                else {
+                    throw StartFailure(
+                        .logCorrupt,
+                        "The log has losses that were not accepted. List them with "
+                            + "`warbler log accept-loss`."
+                    )
+                }
+                return false
+            }
+        }
+    }
+
+    private func withSurvivingData<Result>(
+        others: [NodeID],
+        _ body: (inout QuorumLossRecoverySource) throws -> Result
+    ) throws -> Result {
+        let check = RebuildCheck(files, for: "recovery")
+        try check.clear()
+        defer { try? check.clear() }
+        let store = try check.makeStore()
+        defer { try? store.close(flushing: false) }
+        var keys = try check.makeRows([.keys], in: store)
+        var survivor = try QuorumLossRecoverySource(
+            SnapshotSource(node: node, directory: files.directory),
+            others: others,
+            by: view.links,
+            keys: &keys
+        )
+        return try body(&survivor)
     }
 
     private func run(
@@ -129,6 +163,45 @@ package struct ClusterRecovery: Sendable {
             )
         }
         if let obstacle { throw obstacle }
+        let written = try rebuild(
+            from: &survivor,
+            keepsSessions: request.keepSessions,
+            stalledPartitions: partitionsOfLostRegions(status)
+        ) {
+            progress(["percent": .integer(Int64($0)), "remaining_seconds": .integer(Int64($1))])
+        } confirm: { survivor in
+            // The other nodes may have returned while the copy was written.
+            try checkMajorityIsLost()
+            let laterBackups = readBackups()
+            if let obstacle = try findObstacle(survivor, laterBackups, isForced: request.force) {
+                throw obstacle
+            }
+            if suggestsReplacedKeys(laterBackups) { replacesKeys = true }
+            try checkNothingWasCommitted(since: survivor)
+            return replacesKeys
+        }
+        let steps =
+            (request.keepSessions ? [] : [AdmissionNotice.signedOut])
+            + (replacesKeys ? [Self.replacedNotice] : [])
+        return ClusterRecoverResponse(
+            completeUntil: Int64(completeTime.milliseconds),
+            nextStep: steps.isEmpty ? nil : steps.joined(separator: " "),
+            entries: Int64(written.records),
+            corruptEntries: Int64(survivor.lost)
+        )
+    }
+
+    /// Writes the data directory of a new timeline, which replaces this node's at its next start.
+    ///
+    /// - Parameter confirm: Called when the copy is written. It throws to discard the copy, and
+    ///   returns whether the server keys must be replaced.
+    private func rebuild(
+        from survivor: inout QuorumLossRecoverySource,
+        keepsSessions: Bool,
+        stalledPartitions: [PartitionID] = [],
+        progress: (_ percent: Int, _ secondsLeft: Int) -> Void,
+        confirm: (QuorumLossRecoverySource) throws -> Bool
+    ) throws -> RestoredLogs {
         let directory = configuration.data.directory
         var settings = configuration
         settings.data.directory = RecoveredDirectory.path(in: directory)
@@ -146,8 +219,8 @@ package struct ClusterRecovery: Sendable {
             configuration: settings,
             mode: mode,
             root: root,
-            keepsSessions: request.keepSessions,
-            stalledPartitions: partitionsOfLostRegions(status)
+            keepsSessions: keepsSessions,
+            stalledPartitions: stalledPartitions
         )
         restored.keptStore = .kept(
             node.map.all.reduce(into: [:]) { histories, partition in
@@ -155,17 +228,8 @@ package struct ClusterRecovery: Sendable {
                 histories[partition] = try? (rows.counter(rows.keys.outboxFloor), rows.restarts())
             }
         )
-        let written = try restored.fill(from: &survivor, until: end) {
-            progress(["percent": .integer(Int64($0)), "remaining_seconds": .integer(Int64($1))])
-        }
-        // The other nodes may have returned while the copy was written.
-        try checkMajorityIsLost()
-        let laterBackups = readBackups()
-        if let obstacle = try findObstacle(survivor, laterBackups, isForced: request.force) {
-            throw obstacle
-        }
-        if suggestsReplacedKeys(laterBackups) { replacesKeys = true }
-        try checkNothingWasCommitted(since: survivor)
+        let written = try restored.fill(from: &survivor, until: end, progress: progress)
+        let replacesKeys = try confirm(survivor)
         let seal = try restored.seal()
         try seal.distrustGenerations(before: files.keyRings.seal.firstTrustedGeneration)
         if replacesKeys {
@@ -175,15 +239,7 @@ package struct ClusterRecovery: Sendable {
         }
         isComplete = true
         try files.auditSpool.move(to: seal) { try RecoveredDirectory.commit(in: directory) }
-        let steps =
-            (request.keepSessions ? [] : [Self.lossNotice])
-            + (replacesKeys ? [Self.replacedNotice] : [])
-        return ClusterRecoverResponse(
-            completeUntil: Int64(completeTime.milliseconds),
-            nextStep: steps.isEmpty ? nil : steps.joined(separator: " "),
-            entries: Int64(written.records),
-            corruptEntries: Int64(survivor.lost)
-        )
+        return written
     }
 
     /// Returns whether the other nodes may have replaced stolen keys after this node lost contact.
@@ -279,9 +335,10 @@ package struct ClusterRecovery: Sendable {
     private func checkDiskSpace() throws {
         guard let shortage = try DiskReserve(configuration).shortage(forCopyOf: ["log", "state"])
         else { return }
-        throw AdminFailure(
+        throw StartFailure(
             .diskLow,
-            "Quorum loss recovery needs \(shortage). Free some space and try again."
+            "The recovery needs \(shortage). Free some space and try again. An accepted loss leaves "
+                + "the directories *-before-loss-*, which you can delete."
         )
     }
 

@@ -27,7 +27,7 @@ struct QuorumLossRecoverySource: RestoreSource {
     }
 
     let manifest: SnapshotManifest
-    let agreed: AgreedEnd?
+    var agreed: AgreedEnd?
     let hasStolenSignature = false
     private let source: SnapshotSource
     private let cut: LogCut<RocksView>

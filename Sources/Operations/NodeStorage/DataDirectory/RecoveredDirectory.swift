@@ -19,9 +19,9 @@ package enum RecoveredDirectory {
     private static let names = [
         "log", "state", "keys", "mark", "identity", "peers", "closed", "joining",
     ]
-    /// The files that belong to a node key ring, but are not data by themselves.
-    private static let sealedNames =
-        ["seal", DirectorySeal.Cache.contact.rawValue]
+    /// The files that belong to the data or to its node key ring, but are not data by themselves.
+    private static let companionNames =
+        [LossMarker.name, "seal", DirectorySeal.Cache.contact.rawValue]
         + DirectorySeal.File.allCases.map(\.rawValue).filter { !names.contains($0) }
 
     /// Returns whether the directory contains any server data.
@@ -36,7 +36,7 @@ package enum RecoveredDirectory {
 
     /// Deletes all server data except the uploaded files.
     package static func removeData(in directory: String) throws {
-        for name in names + sealedNames + [SearchIndexService.directoryName] {
+        for name in names + companionNames + [SearchIndexService.directoryName] {
             try remove("\(directory)/\(name)")
         }
     }
@@ -108,7 +108,7 @@ package enum RecoveredDirectory {
     }
 
     private static func move(from source: String, to target: String) throws {
-        for name in try fileNames(in: source) where (names + sealedNames).contains(name) {
+        for name in try fileNames(in: source) where (names + companionNames).contains(name) {
             guard rename("\(source)/\(name)", "\(target)/\(name)") == 0 else {
                 throw StartFailure(
                     .diskIO,

@@ -50,7 +50,7 @@ package struct LossAcceptance {
                 "The log is intact. Nothing was changed."
             )
         }
-        try check(lossIDs, against: list)
+        try check(lossIDs, against: list, keepsSessions: request.keepSessions == true)
         let wanted = found.compactMap { one in
             let named = list.items.contains {
                 $0.examination.partition == one.partition && lossIDs.contains($0.lossID)
@@ -73,16 +73,17 @@ package struct LossAcceptance {
                 let applied = indexes.max() ?? .zero
                 return one.losses.contains { $0.first <= applied }
             }
-            if request.keepSessions != true {
-                let marker = LossMarker.path(in: files.directory)
-                try TextFile.write("The next start ends all sessions.\n", to: marker)
-            }
             var watermarks: [WatermarkEntry] = []
+            var completeUntil = HybridTimestamp(.max)
             for one in wanted {
                 let identity = try recovery.identity(of: one.partition)
-                let (rows, mark) = try accept(one, as: identity, in: copy.store)
+                let (rows, mark, time) = try accept(one, as: identity, in: copy.store)
                 accepted += rows
                 watermarks.append(mark)
+                completeUntil = min(completeUntil, time)
+            }
+            if request.keepSessions != true {
+                try LossMarker.write(completeUntil: completeUntil, in: files.directory)
             }
             // The state store may hold the only intact copy of what a Raft snapshot contained.
             try raiseRecordedLevel(to: try recovery.retakeCorruptSnapshots())
@@ -142,7 +143,11 @@ package struct LossAcceptance {
         )
     }
 
-    private func check(_ lossIDs: [String], against list: LossList) throws(AdminFailure) {
+    private func check(
+        _ lossIDs: [String],
+        against list: LossList,
+        keepsSessions: Bool
+    ) throws(AdminFailure) {
         let known = list.lossIDs
         guard !lossIDs.isEmpty else {
             throw AdminFailure(
@@ -172,30 +177,34 @@ package struct LossAcceptance {
                 )
             }
         }
-        guard !list.isWatermarkMissing || known.allSatisfy(lossIDs.contains) else {
-            throw AdminFailure(
-                .logUnconfirmed,
-                "The durability watermark is missing, so you must confirm all losses together: "
-                    + known.joined(separator: " ")
-            )
-        }
-        guard list.corruption.isEmpty || known.allSatisfy(lossIDs.contains) else {
-            throw AdminFailure(
-                .logUnconfirmed,
-                "A corrupt file can only be discarded completely, so you must confirm all losses together: "
-                    + known.joined(separator: " ")
-            )
-        }
+        let reason: String? =
+            if list.isWatermarkMissing {
+                "The durability watermark is missing"
+            } else if !list.corruption.isEmpty {
+                "A corrupt file can only be discarded completely"
+            } else if !keepsSessions {
+                "The recovery at the next start reads all partitions"
+            } else {
+                nil
+            }
+        guard let reason, !known.allSatisfy(lossIDs.contains) else { return }
+        throw AdminFailure(
+            .logUnconfirmed,
+            "\(reason), so you must confirm all losses together: \(known.joined(separator: " "))"
+        )
     }
 
     private func accept(
         _ wanted: LogExamination,
         as identity: LogIdentity?,
         in store: RocksKeyValueStore
-    ) throws -> (rows: [AcceptLossResponse.Loss], mark: WatermarkEntry) {
+    ) throws -> (
+        rows: [AcceptLossResponse.Loss], mark: WatermarkEntry, completeUntil: HybridTimestamp
+    ) {
         let partition = wanted.partition
         let acknowledged = files.watermark.found?.expectation(for: partition)
         var log = try MessageLog.recover(partition, from: store, watermark: acknowledged).log
+        let completeUntil = wanted.losses.map { $0.after ?? log.base.clock }.min() ?? log.tail.clock
         try log.acceptLosses(
             wanted,
             acknowledged: acknowledged,
@@ -215,6 +224,6 @@ package struct LossAcceptance {
             )
             return .init(partition: partition.description, indexes: indexes)
         }
-        return (rows, log.watermarkEntry)
+        return (rows, log.watermarkEntry, completeUntil)
     }
 }

@@ -8,7 +8,7 @@ import Primitives
 struct BackupResume: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "resume",
-        abstract: "Start the backups again after a restore or a quorum loss recovery.",
+        abstract: "Start the backups again after a restore, a recovery or an accepted loss.",
         discussion: """
             The command takes the targets and their credentials from the recovery file, and skips \
             the targets that the server already uses. This server takes the targets over, so the \

@@ -129,7 +129,9 @@ struct LogAcceptLoss: ParsableCommand {
             are kept in the data directory as log-before-loss-* and state-before-loss-*.
 
             The lost entries may have contained sign-outs and locks. At its next start, the node \
-            therefore signs out all users, and refuses clients until you admit them.
+            therefore runs a recovery like `warbler cluster recover`, which needs space for \
+            another copy. It signs out all users, stops the backups, and refuses clients until \
+            you admit them. The previous log and state store become unreadable within a week.
             """
     )
 
@@ -145,7 +147,12 @@ struct LogAcceptLoss: ParsableCommand {
         )
     )
     var lossIDs: [String] = []
-    @Flag(help: "Sign out no user and admit clients at once. A lost sign-out or lock is undone.")
+    @Flag(
+        help: """
+            Skip the recovery, sign out no user and admit clients at once. A lost sign-out or lock is \
+            undone, and the next user of a lost account's name inherits its access.
+            """
+    )
     var keepSessions = false
     @OptionGroup var node: NodeOptions
 
@@ -153,8 +160,8 @@ struct LogAcceptLoss: ParsableCommand {
         guard lossIDs.isEmpty else {
             let request = AcceptLossRequest(lossIDs: lossIDs, keepSessions: keepSessions)
             let notice =
-                "The next start signs out all users and refuses all clients. See "
-                + "`warbler guide AdmitClients`."
+                "The next start signs out all users, refuses all clients and stops the backups. "
+                + "Continue with `warbler guide RepairCorruptLog`."
             let response = try node.callOrRunOffline(\.logAcceptLoss, request)
             return node.show(response, note: keepSessions ? nil : notice)
         }
@@ -167,7 +174,9 @@ struct LogAcceptLoss: ParsableCommand {
         throw Outcome.fail(
             "Nothing was changed. If you have a backup, restore it with `warbler setup --restore`. "
                 + "To discard these entries permanently instead, run:\n"
-                + "    warbler log accept-loss --confirm-loss \(named)",
+                + "    warbler log accept-loss --confirm-loss \(named)\n"
+                + "Without --keep-sessions, this signs out all users. If an upgrade from 0.9.0 is "
+                + "not finalized, it also removes their devices and encryption keys.",
             Outcome.refused
         )
     }

@@ -146,8 +146,7 @@ package struct ChangeIPRules: CommandPayload {
             )
         }
         let list = edited(before)
-        // A full list must not prevent the refusal of all clients.
-        guard list.count <= max(Self.networksMax, before.count) || networks == .everything else {
+        guard list.count <= max(Self.networksMax, before.count) else {
             return .rejected(
                 .limitReached(
                     """

@@ -24,7 +24,7 @@ package struct Networks: Sendable, Hashable {
     private let outermost: [IPNetwork]
 
     /// All IPv4 and IPv6 addresses.
-    package static var everything: Networks {
+    static var everything: Networks {
         Networks(["0.0.0.0/0", "::/0"].compactMap { IPNetwork($0) })
     }
 

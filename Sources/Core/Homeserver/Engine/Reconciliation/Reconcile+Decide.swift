@@ -46,7 +46,6 @@ extension Reconcile {
         case .placeHold(let room):
             return try SetLegalHold(roomID: room, isHeld: true).decide(in: &decider, context)
         case .announce(let changes): facts = changes.map(Fact.deviceListChanged)
-        case .pauseExpiry: facts = [.expiryPauseSet(ExpiryPauseSet(isPaused: true))]
         case .finish:
             facts = [.partitionReconciled(PartitionReconciled(recovery: recovery))]
             // The lost entries may have placed a legal hold or extended a room's retention.

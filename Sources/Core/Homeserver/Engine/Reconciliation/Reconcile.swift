@@ -33,8 +33,6 @@ package struct Reconcile: CommandPayload {
         case placeHold(RoomID)
         case announce([DeviceListChanged])
         case finish
-        /// Pauses the expiry of messages and files. It applies to the control partition.
-        case pauseExpiry
     }
 
     package var recovery: UInt64
@@ -54,7 +52,7 @@ package struct Reconcile: CommandPayload {
         case .deactivate(let command): command.scopes
         case .removeAlias(let alias, _): [ByteString(alias)]
         case .placeHold(let room): [SetLegalHold.scope(of: room)]
-        case .exclude, .resendMembership, .announce, .pauseExpiry: []
+        case .exclude, .resendMembership, .announce: []
         case .finish: [Self.finishScope]
         }
     }
@@ -97,7 +95,6 @@ package struct Reconcile: CommandPayload {
             writer.varint(changes.count)
             for change in changes { change.encode(into: &writer) }
         case .finish: begin(12)
-        case .pauseExpiry: begin(13)
         }
     }
 
@@ -132,7 +129,6 @@ package struct Reconcile: CommandPayload {
                 }
             )
         case 12: repair = .finish
-        case 13: repair = .pauseExpiry
         case let tag: throw .unknownKind(UInt64(tag))
         }
     }
