@@ -345,6 +345,8 @@ def test_compromise_outlives_the_loss_of_its_log_entry(context):
     node = context.node(settings=SETTINGS).start()
     node.cli("keys", "rotate", "--cluster", "--compromised", "--yes")
     anna = Client.register(node.port, "anna")
+    # An erasure that continued after the restart would empty the write-ahead log.
+    eventually(lambda: "key erasure completed" in node.log_text(), "the old wrap key is erased")
     node.stop()
     # The command stores its entry in a table file, beside the first server keys. A seal that demands the next
     # generation makes the node write one to the write-ahead log, where it can be lost alone.
