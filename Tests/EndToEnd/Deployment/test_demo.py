@@ -1,10 +1,12 @@
 """`warbler demo` and `Deploy/run --demo`."""
 
+import json
 import os
 import re
 import shutil
 import signal
 import subprocess
+import time
 from pathlib import Path
 
 import pytest
@@ -46,6 +48,16 @@ class Demo:
     def type(self, command, until):
         print(command, file=self.process.stdin, flush=True)
         return self.read(until)
+
+    def wait_for_backup(self):
+        """Waits until the backup contains all earlier writes. The conversations continue, so it never catches up."""
+        now = time.time() * 1000
+        command = [binary("warbler"), "backup", "status", "--json", "--socket", self.directory / "node-1" / "admin.sock"]
+
+        def restorable_until():
+            return json.loads(subprocess.run(command, capture_output=True).stdout)["targets"][0].get("restorable_until") or 0
+
+        eventually(lambda: restorable_until() >= now, "the backup has the earlier writes")
 
     def field(self, label):
         """Returns the words after a label in the sign-in details."""
@@ -117,6 +129,7 @@ def test_printed_details_open_the_console_and_the_chat_through_a_crash_and_a_res
     read, sent = _COUNT.search(demo.type("start", "Read back")).groups()
     assert read == sent
     demo.type("explode", "  quit ")
+    demo.wait_for_backup()
     for _ in range(2):
         demo.type("restore", "sign in to the console again")
     assert "3 of 3" in demo.console(1)("overview")
