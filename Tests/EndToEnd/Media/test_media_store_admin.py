@@ -106,6 +106,8 @@ def test_lost_storage_server_is_reported_and_its_replacement_is_filled_from_the_
     assert f"{bucket.target} Status Needs attention" in operator.get("cluster").text
     console.look(console.window(operator, "cluster"), "media-store-outage")
 
+    # A failed offload can raise the alert before the periodic probe reports the outage.
+    eventually(lambda: not store_status(node)["nodes"][0]["reachable"], "the node reports the outage", 60)
     node.cli(*STORE, "add", bucket.target)
     assert json.loads(node.cli(*STORE, "repair", "--json", timeout=120).stdout) == {"repaired_files": 1, "lost_files": 0}
     assert len(replacement.objects()) == 1
