@@ -224,6 +224,17 @@ def _linked(window):
     return {link.removeprefix("/console/") for link in links if link.startswith("/console/")}
 
 
+def _linked_at_open_alert(console, window, may_silence):
+    """Raises the only alert that an operator may silence. An earlier test alert can resolve at any moment."""
+
+    def links():
+        console.node.cli("alert", "test")
+        window.open(f"{CONSOLE}/alerts")
+        return _linked(window)
+
+    return eventually(links, "the alert can be silenced", until=lambda found: "alerts/silence" in found or not may_silence)
+
+
 @pytest.mark.timeout(1200)
 def test_each_role_sees_and_can_do_exactly_what_the_permission_table_says(context):
     assert (len(PAGES), len(ACTIONS)) == (_registered("ConsolePage"), _registered("ConsoleAction"))
@@ -237,9 +248,6 @@ def test_each_role_sees_and_can_do_exactly_what_the_permission_table_says(contex
 
     offered, mismatches = {}, []
     for role, session in sessions.items():
-        # An operator may silence this alert, but not those of the detections.
-        console.node.cli("alert", "test")
-        eventually(lambda: "Test alert" in sessions["owner"].get("alerts", node=console.node).text, "the alert is open")
         window, offered[role] = console.window(session, ""), set()
         menu = window.run("[...document.querySelectorAll('.sidebar a:not(.count)')].map(each => each.innerText)")
         assert ", ".join(menu) == f"{MENUS[role]}, Help", role
@@ -249,6 +257,8 @@ def test_each_role_sees_and_can_do_exactly_what_the_permission_table_says(contex
             status = window.wait("Network.responseReceived", lambda event: event["type"] == "Document")["response"]["status"]
             assert status == (200 if _has(role, permission) else 403), (role, path, window.text)
             offered[role] |= _linked(window) if status == 200 else set()
+        if _has(role, PAGES["alerts"]):
+            offered[role] |= _linked_at_open_alert(console, window, _has(role, "alerts.manage"))
         window.open("about:blank")
         allowed = {path for path, needs in PAGES.items() if _has(role, needs)}
         allowed |= {path for path, (needs, _) in ACTIONS.items() if _has(role, needs)}
