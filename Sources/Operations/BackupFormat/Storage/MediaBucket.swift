@@ -2,12 +2,15 @@ package import Blobs
 package import Encryption
 import Platform
 import Primitives
+import Synchronization
 
 /// The untrusted objects of a media store. Every operation blocks.
 ///
 /// See `Specs/Reference/Formats/MediaStore.md`.
 package struct MediaBucket: Sendable {
     private static let marker = "media-store"
+    /// Several jobs find an outdated marker at once, and a directory refuses a second writer.
+    private static let markerLock = Mutex(())
 
     private var storage: any BackupStorage
     /// The store's ID. A late request for a removed store cannot affect a new one in its location.
@@ -95,7 +98,7 @@ package struct MediaBucket: Sendable {
         guard let found = try storage.read(Self.marker) else { return false }
         let (old, own) = (Self.parts(of: found), Self.parts(of: markerText))
         if old.ids == own.ids, old.timeline < own.timeline {
-            try storage.write(markerText, as: Self.marker)
+            try Self.markerLock.withLock { _ in try storage.write(markerText, as: Self.marker) }
         } else if found != markerText {
             throw StorageError(
                 message: "the location is the media store of another cluster, or of this cluster "
