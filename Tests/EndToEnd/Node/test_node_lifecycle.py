@@ -267,6 +267,7 @@ STATUS_SHAPE = {
         "trusted_proxies": list,
         "audit_syslog_host": type(None),
         "thumbnails": str,
+        "refuses_all_clients": bool,
         "warnings": list,
     },
     "partitions": list,

@@ -35,6 +35,7 @@ package struct SecurityStatus {
             trustedProxies: configuration.network.trustedProxies.map(\.description),
             auditSyslogHost: configuration.audit.syslogHost,
             thumbnails: thumbnailWarning == nil ? "sandboxed" : "disabled",
+            refusesAllClients: deniesAllAddresses,
             warnings: warnings
         )
     }

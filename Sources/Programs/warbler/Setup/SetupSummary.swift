@@ -97,8 +97,8 @@ struct SetupSummary {
     }
 
     private var refusalWarning: String? {
-        let warnings = try? configuration.call(\.status, NoArguments()).node?.security.warnings
-        guard warnings?.contains(AdmissionNotice.warning()) == true else { return nil }
+        let status = try? configuration.call(\.status, NoArguments())
+        guard status?.node?.security.refusesAllClients == true else { return nil }
         return "Warning: " + AdmissionNotice.warning(options: cluster.first.configOption)
     }
 

@@ -131,19 +131,21 @@ package struct StatusResponse: Codable, Sendable {
         package let trustedProxies: [String]
         @Nullable package var auditSyslogHost: String?
         package let thumbnails: String
+        /// Whether the IP rules deny every address. Release 0.9.0 omits it.
+        package let refusesAllClients: Bool?
         package let warnings: [String]
         package init(
             mfaRequiredFor: String, loginPage: Bool, registration: String, encryptNewRooms: String,
             publicRoomDirectory: Bool, publicProfiles: Bool, tokenInQuery: Bool,
             trustedProxies: [String], auditSyslogHost: String?, thumbnails: String,
-            warnings: [String]
+            refusesAllClients: Bool, warnings: [String]
         ) {
             (self.mfaRequiredFor, self.loginPage) = (mfaRequiredFor, loginPage)
             (self.registration, self.encryptNewRooms) = (registration, encryptNewRooms)
             (self.publicRoomDirectory, self.publicProfiles) = (publicRoomDirectory, publicProfiles)
             (self.tokenInQuery, self.trustedProxies) = (tokenInQuery, trustedProxies)
             (self.auditSyslogHost, self.thumbnails) = (auditSyslogHost, thumbnails)
-            self.warnings = warnings
+            (self.refusesAllClients, self.warnings) = (refusesAllClients, warnings)
         }
     }
 
