@@ -199,6 +199,11 @@ extension ReadView {
             .filter { !$0.row.ciphertext.isEmpty }.map(\.name)
     }
 
+    /// Returns the time of the first restore or recovery after `time`, if there was one.
+    package func firstRestoreTime(after time: WallTime) throws -> WallTime? {
+        try reader(.control).restorations().map(\.at).filter { $0 > time }.min()
+    }
+
     /// Returns the time of the last restore or quorum loss recovery, or zero if there was none.
     package func lastRestoreTime() throws -> WallTime {
         try reader(.control).restorations().last?.at ?? .zero

@@ -12,6 +12,7 @@ package import Queries
 /// Administrative operations that control access to accounts.
 extension AccountAdministration {
     package static let invitationDays = 7
+    static let invitationLifetime = UInt64(invitationDays) * millisecondsPerDay
     private static let hour: UInt64 = 3_600 * 1_000
 
     /// Returns a single-use invitation link with which a new user sets the password of the account
@@ -44,7 +45,7 @@ extension AccountAdministration {
         if let email {
             address = try await AccountProvisioning(as: roles).unusedAddress(email, for: user)
         }
-        let lifetime = UInt64(Self.invitationDays) * 24 * Self.hour
+        let lifetime = Self.invitationLifetime
         var row = InvitationRow(
             serial: gateway.node.random(7).reduce(0) { $0 << 8 | UInt64($1) },
             role: role,
@@ -131,10 +132,19 @@ extension AccountAdministration {
     }
 
     /// Returns the invitations that have neither expired nor been used, ordered by user ID.
+    ///
+    /// An invitation that a restore has ended stays in the list, so that an administrator can repeat
+    /// it. Its expiry time is the time of that restore.
     package func invitations() async throws -> [(userID: UserID, row: InvitationRow)] {
         let all = try await gateway.reading.latestAccess().invitations()
         let (view, now) = (try await gateway.reading.latestOfAccounts(), gateway.time)
-        return try all.filter { try $0.row.expiresAt > now && view.account($0.userID) == nil }
+        let local = gateway.reading.localView()
+        return try all.filter { try $0.row.expiresAt > now && view.account($0.userID) == nil }.map {
+            var row = $0.row
+            let createdAt = row.expiresAt.subtracting(milliseconds: Self.invitationLifetime)
+            row.expiresAt = try local.firstRestoreTime(after: createdAt) ?? row.expiresAt
+            return ($0.userID, row)
+        }
     }
 
     /// Makes the invitation link for `name` invalid, and returns the user ID.

@@ -236,7 +236,7 @@ package struct AccountProvisioning: Sendable {
             passwordVersion: account.passwordVersion,
             creator: LinkCreator(roles.actor, serviceToken: serviceToken, in: administration)
         )
-        let lifetime = UInt64(AccountAdministration.invitationDays) * millisecondsPerDay
+        let lifetime = AccountAdministration.invitationLifetime
         let text = try await administration.link(link, for: lifetime)
         // An existing record is not renewed without need, which saves a write for each link.
         if holder.role.isPrivileged || roles.tokenRole != nil

@@ -29,7 +29,7 @@ package struct InvitationMailer: Sendable {
 
     private var expiry: WallTime {
         gateway.time.adding(
-            milliseconds: UInt64(AccountAdministration.invitationDays) * millisecondsPerDay
+            milliseconds: AccountAdministration.invitationLifetime
         )
     }
 

@@ -13,7 +13,11 @@ struct InvitationCommands: ParsableCommand {
 struct InvitationList: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "list",
-        abstract: "List the invitations that have neither expired nor been used."
+        abstract: "List the invitations that have neither expired nor been used.",
+        discussion: """
+            An expiry time in the past means that a restore or a recovery has ended the invitation. \
+            Invite the user again.
+            """
     )
 
     @OptionGroup var node: NodeOptions
