@@ -57,9 +57,14 @@ package struct IssuedCredentials: Sendable {
         }
     }
 
-    /// Returns whether the cluster issued an unexpired credential with one of these hashes. The
-    /// caller must still check whether the credential has been used or revoked.
-    package func hasIssued(_ hashes: CredentialHash...) async throws -> Bool {
+    /// Returns whether the cluster issued an unexpired credential with this hash. The caller must
+    /// still check whether the credential has been used or revoked.
+    package func hasIssued(_ hash: CredentialHash) async throws -> Bool {
+        try await hasIssued(anyOf: [hash])
+    }
+
+    /// Returns whether `hasIssued(_:)` is true for one of the hashes.
+    package func hasIssued(anyOf hashes: [CredentialHash]) async throws -> Bool {
         func isStored(in view: ReadView) throws -> Bool {
             try hashes.contains { try contains($0, in: view) }
         }

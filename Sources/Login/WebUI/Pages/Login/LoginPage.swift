@@ -113,11 +113,10 @@ extension AccountCall {
         else { throw PageError.stale }
         try admit(nil, at: login.listener)
         guard let user = login.user else { return login }
-        let isAuthentic = try await IssuedCredentials(gateway.commands).hasIssued(
-            user.credentialHash(.loginForm, in: login.browser),
-            user.credentialHash(.browserSession, in: login.browser)
-        )
-        if !isAuthentic { login.user = nil }
+        let hashes = [CredentialKind.loginForm, .browserSession].map {
+            user.credentialHash($0, in: login.browser)
+        }
+        if try await !isAuthentic(user, by: hashes) { login.user = nil }
         return login
     }
 
