@@ -9,6 +9,7 @@ import Platform
 package struct BackupReader: RestoreSource {
     package var manifest: SnapshotManifest { newest.state }
     package var stall: BackupStall? { newest.stall }
+    package var isConsistentCut: Bool { tolerance == .strict && stall == nil }
     /// The manifest of the timeline that is read.
     package var newest: BackupManifest { plan.timeline }
     /// The time at which the base backup that is read was taken.

@@ -10,6 +10,8 @@ package protocol RestoreSource: ~Copyable {
     var manifest: SnapshotManifest { get }
     /// The partitions that end at the manifest's clock although the others continue, or nil.
     var stall: BackupStall? { get }
+    /// Whether the logs are certain to have no gap, and to end at the same point in time.
+    var isConsistentCut: Bool { get }
     /// The fraction that has been read, from 0 to 1.
     var progress: Double { get }
     /// The size of the keys, Raft snapshots and log entries that have been read, in bytes.

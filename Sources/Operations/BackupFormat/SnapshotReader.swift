@@ -20,6 +20,7 @@ package struct SnapshotReader: ~Copyable, RestoreSource {
     }
 
     package var isSnapshotFile: Bool { true }
+    package var isConsistentCut: Bool { true }
 
     /// Pins cover only the files of backup targets.
     package var hasStolenSignature: Bool { false }

@@ -1,6 +1,7 @@
 import AuditLog
 import Encryption
 import Homeserver
+import KeyValue
 import MatrixModel
 import Primitives
 import Projections
@@ -353,29 +354,58 @@ struct LostAccountTests {
         networks: []
     )
 
-    private static func account(keyID: UInt64) -> Fact {
-        .accountCreated(
-            AccountCreated(
-                userID: "@a:t",
-                keyID: keyID,
-                createdAt: 5,
-                isAdministrator: false,
-                encryptedCredentials: []
-            )
+    private static func account(keyID: UInt64) -> [Fact] {
+        let created = AccountCreated(
+            userID: "@a:t",
+            keyID: keyID,
+            createdAt: 5,
+            isAdministrator: false,
+            encryptedCredentials: []
         )
+        let version = CredentialsChanged(
+            userID: "@a:t",
+            encryptedCredentials: [],
+            passwordVersion: 5
+        )
+        return [.accountCreated(created), .credentialsChanged(version)]
     }
 
     /// Returns the facts that a recovery appends to a partition. A new key has the ID 77.
-    private func appended(after facts: [Fact], to partition: PartitionID? = nil) -> [Fact] {
+    ///
+    /// - Parameter isSnapshot: Whether the recovery reads only the rows that `facts` have written.
+    private func appended(
+        after facts: [Fact],
+        to partition: PartitionID? = nil,
+        isSnapshot: Bool = false
+    ) throws -> [Fact] {
         let home = Self.map.hashPartition(of: UserID(trusted: "@a:t"))
         var changes = RestoredChanges()
-        changes.isConsistentCut = false
+        changes.mayLackAccounts = true
         changes.recordKey(
             3,
             kind: .user,
             secret: SecretKey(drawnBy: { .init(repeating: 1, count: $0) })
         )
-        for fact in facts { changes.recordRestored(fact, of: home) }
+        if isSnapshot {
+            let store = MemoryKeyValueStore(families: [.state])
+            var projector = Projector(space: .first(of: home), store: store)
+            try projector.apply(facts, at: LogIndex(2), term: Term(1), clock: .zero)
+            try store.write(projector.takeBatch().0, sync: false)
+            var rows: [(key: [UInt8], value: [UInt8])] = []
+            try store.scan(from: [], to: [0xFF], in: .state, reverse: false) { key, value in
+                rows.append((Array(key), Array(value)))
+                return true
+            }
+            for (key, value) in rows {
+                let table = try #require(Table(rawValue: key[RowSpace.prefixBytes]))
+                try key.withUnsafeBytes { bytes in
+                    var rest = KeyParser(bytes, skipping: RowSpace.prefixBytes + 1)
+                    try changes.recordRestored(rowOf: table, &rest, value[...], of: home)
+                }
+            }
+        } else {
+            for fact in facts { changes.recordRestored(fact, of: home) }
+        }
         changes.retireLostAccounts(in: Self.map, of: ServerName(trusted: "t"), at: 5) {
             [UInt64](repeating: 77, count: $0)
         }
@@ -387,27 +417,93 @@ struct LostAccountTests {
     )
 
     @Test("A name with a join, a role or a device gets a deactivated account")
-    func traces() {
+    func traces() throws {
         let join = member("$j", "join", by: "@a:t")
-        #expect(appended(after: [join]) == [Self.account(keyID: 3), deactivation])
+        #expect(try appended(after: [join]) == Self.account(keyID: 3) + [deactivation])
         let role = Fact.roleSet(RoleSet(userID: "@a:t", row: RoleRow(role: .owner)))
-        #expect(appended(after: [role]) == [Self.account(keyID: 77), deactivation])
+        #expect(try appended(after: [role]) == Self.account(keyID: 77) + [deactivation])
         let removal = Fact.devicesRemoved(DevicesRemoved(userID: "@a:t", deviceIDs: ["D"]))
-        let expected: [Fact] = [Self.account(keyID: 77), removal, deactivation]
-        #expect(appended(after: [.deviceAdded(Self.device)]) == expected)
+        let expected: [Fact] = Self.account(keyID: 77) + [removal, deactivation]
+        #expect(try appended(after: [.deviceAdded(Self.device)]) == expected)
+    }
+
+    @Test("The replacement of a user who has sent a message has the message's key")
+    func messages() throws {
+        let message = roomEvent("$m", "m.room.message", by: "@a:t")
+        #expect(try appended(after: [message]) == Self.account(keyID: 3) + [deactivation])
+        let redaction = roomEvent("$r", "m.room.redaction", by: "@a:t", redacts: "$m")
+        #expect(try appended(after: [redaction]).isEmpty)
+    }
+
+    @Test("A power level implies an account only in a room with a gap", arguments: [false, true])
+    func powerLevels(hasGap: Bool) throws {
+        let room = RoomCreated(roomID: "!r:t", version: "11", keyID: 7, creator: "@m:x")
+        let (version, levels) = (#"{"room_version":"11"}"#, #"{"users":{"@a:t":100}}"#)
+        let create = roomEvent("$c", "m.room.create", key: "", content: version, by: "@m:x")
+        let promotion = roomEvent(
+            "$p",
+            "m.room.power_levels",
+            key: "",
+            content: levels,
+            by: "@m:x",
+            depth: hasGap ? 3 : 2
+        )
+        let facts = try appended(after: [.roomCreated(room), create, promotion])
+        #expect(facts.contains(deactivation) == hasGap)
     }
 
     @Test("An invited name stays free, and an existing account stays active")
-    func others() {
-        #expect(appended(after: [member("$i", "invite")]).isEmpty)
-        #expect(appended(after: [Self.account(keyID: 3), .deviceAdded(Self.device)]).isEmpty)
+    func others() throws {
+        #expect(try appended(after: [member("$i", "invite")]).isEmpty)
+        #expect(try appended(after: Self.account(keyID: 3) + [.deviceAdded(Self.device)]).isEmpty)
     }
 
     @Test("The replacement of a regional account is in the account's partition")
-    func regional() {
+    func regional() throws {
         let home = Fact.accountHome(AccountHome(of: "@a:t", in: PartitionID(9)))
-        let facts = appended(after: [home, member("$j", "join", by: "@a:t")], to: PartitionID(9))
-        #expect(facts == [Self.account(keyID: 3), home, deactivation])
+        let join = member("$j", "join", by: "@a:t")
+        let facts = try appended(after: [home, join], to: PartitionID(9))
+        #expect(facts == [home] + Self.account(keyID: 3) + [deactivation])
+    }
+
+    @Test("A Raft snapshot implies the same accounts as the facts that wrote its rows")
+    func rows() throws {
+        var (byFact, byRows) = (Set<String>(), Set<String>())
+        for golden in GoldenFact.all {
+            if try appended(after: [golden.fact]).contains(deactivation) {
+                byFact.insert(golden.description)
+            }
+            // Some facts cannot be applied to an empty partition.
+            if (try? appended(after: [golden.fact], isSnapshot: true))?.contains(deactivation)
+                == true
+            {
+                byRows.insert(golden.description)
+            }
+        }
+        #expect(byRows.isSubset(of: byFact))
+        // These facts write no row unless the account, the room or the key backup exists.
+        #expect(
+            byFact.subtracting(byRows) == [
+                "accountDeactivated", "accountKindSet", "accountLocked", "accountReactivated",
+                "credentialsChanged", "eventAppended", "factorsSet", "keysBackedUp",
+            ]
+        )
+    }
+
+    @Test(
+        "A browser session implies an account, and an invitation does not",
+        arguments: [false, true]
+    )
+    func credentials(isSnapshot: Bool) throws {
+        for kind in [CredentialKind.browserSession, .accountLink] {
+            let hashes = CredentialHashesSet(
+                kind,
+                of: "@a:t",
+                hashes: [ExpiringName([1], until: 9)]
+            )
+            let facts = try appended(after: [.credentialHashesSet(hashes)], isSnapshot: isSnapshot)
+            #expect(facts.contains(deactivation) == (kind == .browserSession))
+        }
     }
 }
 
@@ -435,7 +531,8 @@ private func roomEvent(
     content: String = "{}",
     by sender: UserID = "@m:t",
     after: [EventID] = [],
-    redacts: EventID? = nil
+    redacts: EventID? = nil,
+    depth: UInt64 = 1
 ) -> Fact {
     let event = StoredEvent(
         eventID: id,
@@ -443,7 +540,7 @@ private func roomEvent(
         stateKey: key,
         sender: sender,
         originServerTimestamp: 1,
-        depth: 1,
+        depth: depth,
         previousEvents: [],
         authEvents: after,
         contentHash: [],

@@ -13,12 +13,12 @@ struct RestoreRuleTests {
     private let alice: UserID = "@a:t"
     private let room: RoomID = "!r:t"
 
-    private func account(keyID: UInt64) -> Fact {
+    private func account(keyID: UInt64, createdAt: WallTime = 1) -> Fact {
         .accountCreated(
             AccountCreated(
                 userID: alice,
                 keyID: keyID,
-                createdAt: 1,
+                createdAt: createdAt,
                 isAdministrator: false,
                 encryptedCredentials: []
             )
@@ -176,6 +176,7 @@ struct RestoreRuleTests {
         row.isApproved = true
         let requests = ["a", "b"].map { Fact.approvalSet(ApprovalSet(id: $0, row: row)) }
         var changes = RestoredChanges()
+        changes.restore(account(keyID: 9))
         changes.restore(requests[0])
         changes.later(requests[1])
         for id in ["a", "b"] where isOpen {
@@ -187,6 +188,34 @@ struct RestoreRuleTests {
         changes.recordLaterDeletions()
         let closed = [Fact.approvalSet(ApprovalSet(id: "a", row: nil))]
         #expect(Set(changes.control) == Set(isOpen ? requests : closed))
+    }
+
+    @Test(
+        "The later erasure of a discarded account is discarded, even if its name is in use",
+        arguments: [ApprovalRow.Purpose.erasure, .selfErasure]
+    )
+    func discardedErasure(purpose: ApprovalRow.Purpose) {
+        func erasure(at time: WallTime) -> Fact {
+            var row = ApprovalRow(subject: ByteString(alice), requester: nil, requestedAt: time)
+            (row.purpose, row.isApproved) = (purpose, purpose == .erasure)
+            return .approvalSet(ApprovalSet(id: "\(time.milliseconds)", row: row))
+        }
+        let next = account(keyID: 10, createdAt: 5)
+        for restored in [[], [account(keyID: 9)], [account(keyID: 9), deactivation]] {
+            var changes = RestoredChanges()
+            for fact in restored { changes.restore(fact) }
+            for fact in [erasure(at: 4), next, erasure(at: 6), deactivation] { changes.later(fact) }
+            #expect(changes.control == (restored.isEmpty ? [] : [erasure(at: 4)]))
+        }
+    }
+
+    @Test("The later replacement of a lost account neither locks it nor removes its password")
+    func laterReplacement() {
+        let replacement = [account(keyID: 9, createdAt: 5), password(5), deactivation]
+        var changes = RestoredChanges()
+        changes.restore(account(keyID: 9))
+        changes.recordLater(replacement, at: LogIndex(5), clock: .zero, of: .control)
+        #expect(changes.facts(of: .control, hasGaps: false).isEmpty)
     }
 
     @Test("The list of media kinds has exactly the facts that declare a media rule")
@@ -279,10 +308,12 @@ struct RestoreRuleTests {
         #expect(appended(before: before, later: [], hasGaps: true) == [removal(of: "A")] + ended)
     }
 
-    @Test("A lost end of the log ends browser sessions at the first feature level too")
-    func lostEndAtFirstLevel() {
+    @Test("Every restore ends the browser sessions at the first feature level")
+    func browserSessionsAtFirstLevel() {
         var changes = RestoredChanges()
         for fact in [account(keyID: 9), device("A", token: [1])] { changes.restore(fact) }
+        changes.endUnrecordedBrowserSessions(at: 5_000)
+        #expect(changes.facts(of: .control, hasGaps: false) == [password(5_001)])
         let facts = changes.facts(of: .control, hasGaps: false, lostAt: 5_000)
         #expect(Set(facts) == [removal(of: "A"), password(5_001)])
     }

@@ -29,6 +29,7 @@ struct QuorumLossRecoverySource: RestoreSource {
     let manifest: SnapshotManifest
     var agreed: AgreedEnd?
     let hasStolenSignature = false
+    let isConsistentCut = false
     private let source: SnapshotSource
     private let cut: LogCut<RocksView>
     private let tails: [PartitionID: Tail]
@@ -138,7 +139,7 @@ struct QuorumLossRecoverySource: RestoreSource {
         }
         (completeUntil, self.corruptCounts) = (whole, corruptCounts)
         self.agreed = AgreedEnd(pointInTime: whole.values.min() ?? .zero, ends: agreed)
-        // The audit partition must come first (see `isConsistentCut`).
+        // The audit partition must come first (see `PendingAuditEntries.isConsistentCut`).
         left = ([.audit] + cut.partitions.filter { $0 != .keys && $0 != .audit })[...]
         try checkIsEnough()
     }
@@ -245,7 +246,7 @@ struct QuorumLossRecoverySource: RestoreSource {
 
     func pendingAuditEntries() throws -> PendingAuditEntries {
         var pending = PendingAuditEntries()
-        pending.isConsistentCut = false
+        pending.isConsistentCut = isConsistentCut
         try keys.outbox { target, sequence, message in
             if target == .audit { pending.add(message, numbered: sequence, of: .keys) }
             return true

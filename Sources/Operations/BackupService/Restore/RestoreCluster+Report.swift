@@ -20,8 +20,6 @@ extension RestoreCluster {
     func makeChanges() throws -> RestoredChanges {
         var changes = RestoredChanges(drawnBy: Entropy.bytes)
         changes.isPointInTime = restorePoint != nil || options.asOf != nil
-        // The reader finds the gaps only on its way.
-        changes.isConsistentCut = !acceptsLoss
         changes.confirmations = options.asOf == nil ? nil : options.confirm
         changes.keysTime = try keysOf.map(Self.time)
         changes.discards = options.discard

@@ -16,7 +16,7 @@ extension RestoredLogs {
         observe: (SnapshotItem, Double) throws -> Void
     ) throws {
         agreed = reader.agreed
-        if agreed != nil || reader.stall != nil { changes.isConsistentCut = false }
+        changes.mayLackAccounts = !reader.isConsistentCut
         audit.pending = try reader.pendingAuditEntries()
         audit.isOfLaterTimeline = later != nil
         // The audit entries of a later timeline can need keys that the restored timeline lacks.

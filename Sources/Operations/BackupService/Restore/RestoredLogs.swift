@@ -332,12 +332,14 @@ struct RestoredLogs {
         )
         let floors = logs.filter { $0.key != .control && $0.key != .audit }
             .mapValues { numbersFloor(at: $0.lastIndex.next) }
+        let now = max(restored.at, manifest.clock.wallTime)
+        changes.endUnrecordedBrowserSessions(at: now)
         for partition in logs.keys.sorted() {
             let isLost = !keepsSessions || stalledPartitions.contains(partition)
             var facts = changes.facts(
                 of: partition,
                 hasGaps: partitionsWithGaps.contains(partition),
-                lostAt: isLost ? max(restored.at, manifest.clock.wallTime) : nil
+                lostAt: isLost ? now : nil
             )
             if partition == .control {
                 // The old nodes belong to the previous cluster. Their IDs are not reused.
@@ -415,7 +417,7 @@ struct RestoredLogs {
             of: ServerName(trusted: manifest.serverName),
             at: WallTime.now
         ) { count in
-            // These IDs lie in the range that the restore skips.
+            // These IDs are in the range that the restore skips.
             newKeys = (end - UInt64(count)..<end).map {
                 let secret = SecretKey(drawnBy: Entropy.bytes)
                 return SnapshotKey(id: $0, live: .init(kind: .room, epoch: 1, secret: secret))

@@ -19,6 +19,11 @@ package struct AccountHome: FactPayload {
         (self.userID, self.partition) = (userID, partition)
     }
 
+    /// Creates the fact that wrote a row of the table `accountHome`.
+    init(of userID: UserID, row: Counter) {
+        self.init(of: userID, in: PartitionID(UInt16(clamping: row.value)))
+    }
+
     package func encode(into writer: inout ByteWriter) {
         writer.string(userID)
         writer.u16(partition.raw)
@@ -96,13 +101,13 @@ extension StateReader {
 
     /// Returns the home that this partition has stored for a name, or nil.
     package func accountHome(of user: UserID) throws -> PartitionID? {
-        try self[keys.accountHome(user)].map { PartitionID(UInt16(clamping: $0.value)) }
+        try self[keys.accountHome(user)].map { AccountHome(of: user, row: $0).partition }
     }
 
     /// Returns all homes that this partition has stored.
     package func accountHomes() throws -> [AccountHome] {
         try named(RowPrefix<Counter>(keys.key(.accountHome)), as: UserID.self).map {
-            AccountHome(of: $0.name, in: PartitionID(UInt16(clamping: $0.row.value)))
+            AccountHome(of: $0.name, row: $0.row)
         }
     }
 }

@@ -5,7 +5,7 @@ import Primitives
 ///
 /// An account keeps only the permissions that it held continuously from the restore point onward.
 /// Administrators' pending approval requests are cancelled. Users' requests for their own erasure
-/// and approvals in progress remain.
+/// and erasures in progress remain. `RestoredChanges` adds those that began later.
 struct RestoredRoles: Sendable {
     private var initialOwners: Set<UserID> = []
     private var rows: [UserID: RoleRow] = [:]
@@ -30,10 +30,7 @@ struct RestoredRoles: Sendable {
     }
 
     mutating func recordLater(_ change: ApprovalSet) {
-        // A deactivation outlasts the restore, so its user could not repeat the request.
-        if change.row == nil || change.row?.purpose == .selfErasure {
-            lasting[ByteString(change.id)] = change.row
-        }
+        if change.row == nil { lasting[ByteString(change.id)] = nil }
     }
 
     /// The IDs of the requests that outlast the restore.

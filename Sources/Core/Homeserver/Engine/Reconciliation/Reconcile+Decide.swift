@@ -156,25 +156,14 @@ extension Decider {
         guard let keyID = keyID != 0 ? keyID : try keyForNewAccount(user)?.id.raw else {
             return .parked
         }
-        let created = AccountCreated(
-            userID: user,
+        let facts = LostAccounts.replacement(
+            of: user,
             keyID: keyID,
-            createdAt: context.now,
-            isAdministrator: false,
-            encryptedCredentials: []
-        )
-        let ended = SessionsEnded(
-            userID: user,
-            deviceIDs: [],
-            passwordVersion: Self.counterGap,
+            home: partition,
             at: context.now
         )
-        let facts: [Fact] = [
-            .accountHome(AccountHome(of: user, in: partition)), .accountCreated(created),
-            .sessionsEnded(ended),
-            .accountDeactivated(AccountDeactivated(userID: user, erased: false)),
-        ]
-        return .append(facts, .done)
+        let deactivated = AccountDeactivated(userID: user, erased: false)
+        return .append(facts + [.accountDeactivated(deactivated)], .done)
     }
 
     fileprivate mutating func resendMembership(of user: UserID, in id: RoomID) throws -> [Fact] {

@@ -20,10 +20,10 @@ package struct RestoredChanges {
     package var keysTime: WallTime?
     /// Whether the administrator chose the restore point. Only then are the keys needed.
     package var isPointInTime = false
-    /// Whether the restored logs form a consistent cut. Otherwise, accounts may be lost.
-    package var isConsistentCut = true
+    /// Whether the restored logs may lack the creation of an account that they refer to.
+    package var mayLackAccounts = false
     /// Whether the restored events must be processed.
-    package var needsEvents: Bool { isPointInTime || !isConsistentCut }
+    package var needsEvents: Bool { isPointInTime || mayLackAccounts }
     /// The later changes that the administrator discards.
     package var discards: [LaterChange.Selector] = []
     /// The untrusted changes that the administrator confirms, or nil unless the restore follows an
@@ -34,7 +34,8 @@ package struct RestoredChanges {
     private var sessions: [PartitionID: RestoredSessions] = [:]
     /// The legal holds that were placed after the restore point and not lifted again.
     private var laterHolds: [PartitionID: [RoomID: LegalHoldSet]] = [:]
-    /// The erasures that were approved after the restore point and have not been completed.
+    /// The later erasures that have not been completed, and users' later requests for their own
+    /// erasure. A deactivation outlasts the restore, so its user could not repeat the request.
     private var laterErasures: [ByteString: ApprovalSet] = [:]
     private var groups = RestoredGroups()
     /// The later SCIM locks that await confirmation, with the time of each request.
@@ -80,7 +81,7 @@ package struct RestoredChanges {
     /// Processes a key of the source. The kind and the secret of a destroyed key are nil.
     package mutating func recordKey(_ id: UInt64, kind: WrappedKind?, secret: SecretKey?) {
         if secret == nil { destroyedKeys.insert(id) }
-        if secret != nil, !isConsistentCut { lost.liveKeys.insert(id) }
+        if secret != nil, mayLackAccounts { lost.liveKeys.insert(id) }
         guard isPointInTime, let secret else { return }
         keys[id] = secret
         if kind?.isServerKeyGeneration == true { generations.insert(id) }
@@ -98,7 +99,7 @@ package struct RestoredChanges {
         if let fact = try Fact(controlRowOf: table, &key, value) {
             return recordRestored(fact, of: partition)
         }
-        if !isConsistentCut { try lost.record(rowOf: table, key, value) }
+        if mayLackAccounts { try lost.record(rowOf: table, key, value) }
         switch table {
         case .account:
             guard let user = key.last(as: UserID.self) else { return }
@@ -110,7 +111,9 @@ package struct RestoredChanges {
             if needsEvents { rooms.recordRestored(room, row, of: partition) }
         case .timeline:
             guard needsEvents, let number = key.u64() else { return }
-            rooms.recordRestored(try TimelineRow(Array(value)), in: number, of: partition)
+            let row = try TimelineRow(Array(value))
+            rooms.recordRestored(row, in: number, of: partition)
+            if mayLackAccounts { lost.record(row.event) }
         case .membership:
             if needsEvents { rooms.recordDelivery(of: try MembershipRow(Array(value)).eventID) }
         default: try sessions[partition, default: .init()].recordRestored(rowOf: table, &key, value)
@@ -120,7 +123,7 @@ package struct RestoredChanges {
     /// Processes a fact from before the restore point.
     package mutating func recordRestored(_ fact: Fact, of partition: PartitionID) {
         require(fact.requiredLevel)
-        if !isConsistentCut { lost.record(fact) }
+        if mayLackAccounts { lost.record(fact) }
         switch fact.restoreRule {
         case .undoAccount(let account):
             recordRestored(account.row, of: account.userID, in: partition)
@@ -327,7 +330,9 @@ package struct RestoredChanges {
     private mutating func keep(_ fact: Fact, of partition: PartitionID) {
         switch fact.restoreRule {
         case .keepLatest(let subject): sessions[partition]?.keepLatest(fact, for: subject)
-        case .undoAccount(let account): sessions[partition]?.recordLater(account)
+        case .undoAccount(let account):
+            // An earlier account with this name can belong to another region.
+            for home in Array(sessions.keys) { sessions[home]?.recordLater(account) }
         case .narrowGroups(let change): groups.recordLater(change)
         case .keepHeldLocks(let change):
             guard change.removals.kind == .bySCIM else { break }
@@ -342,7 +347,7 @@ package struct RestoredChanges {
         case .narrowRole(let change): roles.recordLater(change)
         case .cancelApproval(let change):
             roles.recordLater(change)
-            laterErasures[ByteString(change.id)] = change.row?.isErasing == true ? change : nil
+            laterErasures[ByteString(change.id)] = change.row?.neverExpires == true ? change : nil
         case .narrowIPRules(let change): ipRules.recordLater(change)
         case .narrowPolicy(let row):
             require(fact.requiredLevel)
@@ -390,6 +395,7 @@ package struct RestoredChanges {
         at time: WallTime,
         makeKeys: (Int) -> [UInt64]
     ) {
+        for user in rooms.usersWithPowerInRoomsWithGaps { lost.record(user) }
         // The server creates its own account again, and no user can take that name.
         let accounts = lost.keyIDs.filter { user, _ in
             user.serverName == server.raw && user != .serverNoticesUser(of: server)
@@ -397,16 +403,11 @@ package struct RestoredChanges {
         }
         var newKeys = makeKeys(accounts.values.count { !lost.liveKeys.contains($0) })
         for (user, keyID) in accounts.sorted(by: { $0.key < $1.key }) {
-            let created = AccountCreated(
-                userID: user,
-                keyID: lost.liveKeys.contains(keyID) ? keyID : newKeys.removeLast(),
-                createdAt: time,
-                isAdministrator: false,
-                encryptedCredentials: []
-            )
+            let keyID = lost.liveKeys.contains(keyID) ? keyID : newKeys.removeLast()
             let home = lost.homes[user]
+            let facts = LostAccounts.replacement(of: user, keyID: keyID, home: home, at: time)
             sessions[home ?? map.hashPartition(of: user), default: .init()]
-                .retire(created, regionalHome: home)
+                .retire(user, replacement: facts)
         }
     }
 
@@ -432,9 +433,18 @@ package struct RestoredChanges {
         return summary
     }
 
+    /// The later erasures, except those of discarded accounts, which would destroy another account
+    /// with the same name.
+    private var keptErasures: [ApprovalSet] {
+        laterErasures.sorted { $0.key < $1.key }.map(\.value).filter { erasure in
+            guard let row = erasure.row, let user = UserID(row.subject.raw) else { return true }
+            return sessions.values.contains { $0.keepsErasure(of: user, at: row.requestedAt) }
+        }
+    }
+
     private func erasedAccounts(in partitions: some Sequence<RestoredSessions>) -> [UserID: UInt64]
     {
-        let pending = Set(roles.erasureSubjects + laterErasures.values.compactMap(\.row?.subject))
+        let pending = Set(roles.erasureSubjects + keptErasures.compactMap(\.row?.subject))
         var erased: [UserID: UInt64] = [:]
         for partition in partitions {
             let found = partition.erasedAccounts(destroyedKeys: destroyedKeys, pending: pending)
@@ -483,8 +493,6 @@ package struct RestoredChanges {
         var restored = sessions[partition] ?? RestoredSessions()
         let hasSoftLogout = level >= SessionsEnded.introduced
         if hasGaps || time != nil { restored.endAll(keepingDevices: !hasGaps && hasSoftLogout) }
-        // The time is larger than any password version that the lost entries have counted up to.
-        if let time, !hasSoftLogout { restored.discardPasswordVersions(upTo: time.milliseconds) }
         let holds = (laterHolds[partition] ?? [:]).sorted { $0.key < $1.key }
         let erased = erasedAccounts(in: [restored]).keys.sorted()
         var facts = restored.finish(deactivating: erased)
@@ -505,6 +513,17 @@ package struct RestoredChanges {
                     )
                 )
             }
+    }
+
+    /// Ends all browser sessions if the feature level stores no hashes of their cookies. A cookie
+    /// could otherwise belong to another account with the same name. Call it after the last entry.
+    ///
+    /// - Parameter time: The current time, which exceeds every password version of another timeline.
+    package mutating func endUnrecordedBrowserSessions(at time: WallTime) {
+        guard level < SessionsEnded.introduced else { return }
+        for home in Array(sessions.keys) {
+            sessions[home]?.discardPasswordVersions(upTo: time.milliseconds)
+        }
     }
 
     /// Makes the server refuse all clients until an administrator changes the IP rules.
@@ -528,7 +547,7 @@ package struct RestoredChanges {
         where sessions.values.contains(where: { $0.accounts[user] != nil }) {
             facts.append(.removalsSet(RemovalsSet(Removals(.bySCIM, .held, [user]), at: time)))
         }
-        facts += laterErasures.sorted { $0.key < $1.key }.map { Fact.approvalSet($0.value) }
+        facts += keptErasures.map { Fact.approvalSet($0) }
         if pausingExpiry { facts.append(.expiryPauseSet(ExpiryPauseSet(isPaused: true))) }
         facts += backupTargets.sorted().map {
             Fact.backupPlanSet(BackupPlanSet(target: $0.raw, plan: nil))

@@ -21,6 +21,8 @@ struct RestoredRooms {
         var version: RoomVersion?
         var clock = TimelineClock()
         var depth: UInt64 = 0
+        /// Whether events are missing among those that follow the Raft snapshot.
+        var hasGap = false
         var power: RoomPower?
         /// The memberships at the restore point.
         var members: [UserID: (membership: String, eventID: EventID)] = [:]
@@ -76,11 +78,15 @@ struct RestoredRooms {
 
     /// Processes a timeline row. State events never expire, so these rows show the room's state.
     mutating func recordRestored(_ row: TimelineRow, in number: UInt64, of partition: PartitionID) {
-        if let id = roomsByNumber[partition]?[number] { recordRestored(row.event, in: id) }
+        guard let id = roomsByNumber[partition]?[number] else { return }
+        // The rows omit expired messages, which is not a gap.
+        rooms[id]?.depth = row.event.depth
+        recordRestored(row.event, in: id)
     }
 
     mutating func recordRestored(_ event: StoredEvent, in room: RoomID) {
         rooms[room]?.clock.observe(event)
+        if let depth = rooms[room]?.depth, event.depth > depth + 1 { rooms[room]?.hasGap = true }
         rooms[room]?.depth = event.depth
         if event.redacts != nil { restoredEvents.insert(event.eventID) }
         if let slot = event.slot {
@@ -126,6 +132,12 @@ struct RestoredRooms {
     }
 
     mutating func recordDelivery(of eventID: EventID) { deliveredEvents.insert(eventID) }
+
+    /// The users who have a power level in a room that may have lost their joins. In other rooms, a
+    /// power level can belong to a name that has never had an account.
+    var usersWithPowerInRoomsWithGaps: [UserID] {
+        rooms.values.filter(\.hasGap).compactMap { $0.power?.levels }.flatMap(\.users.keys)
+    }
 
     // MARK: After the restore point
 

@@ -16,6 +16,8 @@ struct RestoredSessions {
     private var replacements: [UserID: [Fact]] = [:]
     /// The names that belong to another account in some later timeline.
     private var reusedNames: Set<UserID> = []
+    /// The time at which an account with another key first had each name, or zero if it is unknown.
+    private var firstReuses: [UserID: WallTime] = [:]
     /// The account that the audit entry of the current later entry names.
     var auditedAccount: (name: ByteString?, keyID: UInt64)?
     /// The accounts that were deactivated later, and whether that was part of an erasure.
@@ -135,9 +137,19 @@ struct RestoredSessions {
 
     /// Processes the creation of an account after the restore point.
     mutating func recordLater(_ created: AccountCreated) {
-        if let account = accounts[created.userID], account.keyID != created.keyID {
-            reusedNames.insert(created.userID)
+        let user = created.userID
+        guard let account = accounts[user] else { return }
+        if account.keyID != created.keyID {
+            recordReuse(of: user, at: created.createdAt)
+        } else if account.createdAt != created.createdAt {
+            // The replacement of a lost account can have its key, but lacks its password.
+            reusedNames.insert(user)
         }
+    }
+
+    private mutating func recordReuse(of user: UserID, at time: WallTime?) {
+        reusedNames.insert(user)
+        firstReuses[user] = [firstReuses[user], time].compactMap(\.self).min() ?? .zero
     }
 
     /// Processes a fact from after the restore point.
@@ -258,7 +270,7 @@ struct RestoredSessions {
     /// that name. The creation of the other account may be missing from the entries that are read,
     /// so the user key that encrypts the fact or its audit entry decides.
     mutating func concernsRestoredAccount(_ fact: Fact, of user: UserID) -> Bool {
-        guard let account = accounts[user], !account.isDeactivated else { return false }
+        guard let account = accounts[user] else { return false }
         var keyID = fact.payload.encryptedItems.first.flatMap {
             (try? ItemSealer.keyID(of: $0[...]))?.raw
         }
@@ -267,10 +279,9 @@ struct RestoredSessions {
         {
             keyID = audited.keyID
         }
-        if let keyID {
-            if keyID != account.keyID { reusedNames.insert(user) }
-            return keyID == account.keyID
-        }
+        if let keyID, keyID != account.keyID { recordReuse(of: user, at: nil) }
+        guard !account.isDeactivated else { return false }
+        if let keyID { return keyID == account.keyID }
         if case .accountLocked(let lock) = fact,
             lock.locks.permanent != account.restrictions.permanent
         {
@@ -286,26 +297,25 @@ struct RestoredSessions {
         _ value: ArraySlice<UInt8>
     ) throws {
         guard [.account, .factors, .email, .emailDigest].contains(table),
-            let user = key.last(as: UserID.self),
-            let restored = accounts[user], !restored.isDeactivated || table == .email
+            let user = key.last(as: UserID.self), let restored = accounts[user]
         else { return }
+        let account = try table == .account ? AccountRow(Array(value)) : nil
+        if let account, account.keyID != restored.keyID {
+            return recordReuse(of: user, at: account.createdAt)
+        }
+        guard !restored.isDeactivated || table == .email else { return }
         auditedAccount = nil
         if table == .email {
             return narrow(to: EmailSet(userID: user, row: try EmailRow(Array(value))))
         } else if table == .emailDigest {
             return narrow(to: EmailDigestSet(userID: user, row: try EmailDigestRow(Array(value))))
         }
-        guard table == .account else {
+        guard let account else {
             let factors = FactorsSet(
                 userID: user,
                 ciphertext: try EncryptedRow(Array(value)).ciphertext
             )
             return keepLatest(.factorsSet(factors), for: .factors(user))
-        }
-        let account = try AccountRow(Array(value))
-        guard account.keyID == restored.keyID else {
-            reusedNames.insert(user)
-            return
         }
         reusedNames.remove(user)
         narrow(to: AccountKindSet(userID: user, kind: account.kind))
@@ -335,12 +345,9 @@ struct RestoredSessions {
     }
 
     /// Creates the replacement of a lost account, which `finish` then deactivates.
-    mutating func retire(_ created: AccountCreated, regionalHome: PartitionID?) {
-        let user = created.userID
-        accounts[user] = created.row
-        replacements[user] = [.accountCreated(created)]
-        guard let regionalHome else { return }
-        replacements[user]?.append(.accountHome(AccountHome(of: user, in: regionalHome)))
+    mutating func retire(_ user: UserID, replacement facts: [Fact]) {
+        for case .accountCreated(let created) in facts { accounts[user] = created.row }
+        replacements[user] = facts
     }
 
     /// Ends every session, because it is unknown which ones were revoked.
@@ -377,6 +384,13 @@ struct RestoredSessions {
         revocations[.openIDTokens(user)] = .openIDTokensSet(
             OpenIDTokensSet(userID: user, tokens: [])
         )
+    }
+
+    /// Returns whether the erasure of a name, requested at `time`, concerns an account in this
+    /// partition.
+    func keepsErasure(of user: UserID, at time: WallTime) -> Bool {
+        guard accounts[user] != nil else { return false }
+        return time < firstReuses[user] ?? .distantFuture || deactivations[user] == true
     }
 
     /// Returns the accounts that the restore deactivates, as the ID of each user's key.
