@@ -31,7 +31,7 @@ package struct RestoreOptions: ParsableArguments, Sendable {
     @Flag(
         help: """
             With --restore: keep users signed in and integrations running, and admit clients at \
-            once. A sign-out or lock that the backup has missed is undone.
+            once. A sign-out, lock or hold that the backup has missed is undone.
             """
     )
     package var keepSessions = false

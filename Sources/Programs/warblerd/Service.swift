@@ -124,14 +124,14 @@ final class Service: Sendable {
         logSizes(of: frontend.server.settings)
         let files = try openFiles()
         notifier.reportStarted()
-        if let time = try LossMarker.read(in: directory) {
-            return try completeAcceptedLoss(after: time, files)
+        if let marker = try LossMarker.read(in: directory) {
+            return try completeAcceptedLoss(marker, files)
         }
         try serve(files, frontend, admin, signals)
     }
 
     /// Runs the recovery that follows `warbler log accept-loss`. The process then restarts.
-    private func completeAcceptedLoss(after time: HybridTimestamp, _ files: NodeFiles) throws {
+    private func completeAcceptedLoss(_ marker: LossMarker, _ files: NodeFiles) throws {
         logger.log(
             .notice,
             "recovering after an accepted loss; peers are not contacted",
@@ -143,22 +143,21 @@ final class Service: Sendable {
         jobs.stop(monitorJobs + alertJobs)
         // A key erasure could destroy a wrap key that the copy still needs.
         keyRings.thread.stop()
-        let recovery = ClusterRecovery(
-            view: view,
-            files: files,
-            configuration: configuration,
-            mode: mode
-        )
         do {
-            try recovery.completeAcceptedLoss(after: time) { percent in
+            try makeRecovery(view, files).completeAcceptedLoss(marker) { percent in
                 logger.log(.info, "starting", [.status: LogValue("recovery \(percent)% complete")])
             }
         } catch { throw StartFailure(error) }
+        guard !marker.keepsSessions else { return }
         logger.log(
             .warning,
             "sessions ended after an accepted loss",
             [.status: LogValue(AdmissionNotice.signedOut)]
         )
+    }
+
+    private func makeRecovery(_ view: ClusterView, _ files: NodeFiles) -> ClusterRecovery {
+        ClusterRecovery(view: view, files: files, configuration: configuration, mode: mode)
     }
 
     private func logSizes(of http: HTTPSettings) {
@@ -406,14 +405,7 @@ final class Service: Sendable {
     private func startMonitors(_ view: ClusterView, _ files: NodeFiles) -> [Job] {
         let node = view.node
         clusterView.withLock { $0 = view }
-        recovery.withLock {
-            $0 = ClusterRecovery(
-                view: view,
-                files: files,
-                configuration: configuration,
-                mode: mode
-            )
-        }
+        recovery.withLock { $0 = makeRecovery(view, files) }
         health.follow { node.replay }
         health.follow(faults: { node.faults })
         let limits = TokenFreshnessLimits(configuration)

@@ -13,16 +13,6 @@ package struct LogExamination: Sendable {
     package let losses: [LostRange]
 
     package var isClean: Bool { checkResult == .clean && losses.isEmpty }
-
-    /// Returns a copy with only the selected losses.
-    package func keeping(_ isWanted: (LostRange) -> Bool) -> LogExamination {
-        LogExamination(
-            partition: partition,
-            checkResult: checkResult,
-            intact: intact,
-            losses: losses.filter(isWanted)
-        )
-    }
 }
 
 /// A range of consecutive log indexes without a readable entry.

@@ -112,12 +112,12 @@ extension ErrorCatalogue {
             "The data loss was not confirmed",
             """
             `warbler log accept-loss` discards log entries only if you confirm each loss by its \
-            ID. An ID was missing or did not match. Some losses can only be accepted together, \
+            ID. An ID was missing or did not match. All losses must be confirmed together, \
             and the message lists them. No data was changed.
             """,
             """
             Run `warbler log verify` to list the loss IDs. Then run \
-            `warbler log accept-loss --confirm-loss ID` with all required IDs. The entries are \
+            `warbler log accept-loss --confirm-loss ID` with all these IDs. The entries are \
             lost permanently, so restore a backup instead if you have one. See \
             `warbler guide RepairCorruptLog`.
             """

@@ -355,7 +355,7 @@ def _replace_data(copy, node):
 
 
 def _lose_keys(node):
-    """Corrupts log entries of the key partition and accepts their loss."""
+    """Corrupts log entries of the key partition and accepts their loss without a recovery, as release 0.9.0 did."""
     wal, _ = write_ahead.largest(node)
     # Entries 1 to 3 hold the server's own keys, without which the node cannot start.
     write = next(
@@ -371,7 +371,8 @@ def _lose_keys(node):
     assert any(word.startswith("keys:") for word in loss_ids), loss_ids
     stderr = node.cli("log", "accept-loss", *offline, check=False).stderr
     assert "warbler setup --restore" in stderr, stderr
-    node.cli("log", "accept-loss", "--confirm-loss", *loss_ids, "--keep-sessions", *offline)
+    node.cli("log", "accept-loss", "--confirm-loss", *loss_ids, *offline)
+    (node.data / "loss-accepted").unlink()
 
 
 @pytest.mark.timeout(120)

@@ -4,6 +4,7 @@ import os
 import re
 import secrets
 import shlex
+import time
 from functools import partial
 
 import pytest
@@ -14,7 +15,7 @@ from harness.backups import backup_status, export_snapshot, restore, restore_poi
 from harness.browser import Browser
 from harness.cluster import Cluster, admit_clients
 from harness.corruption import flip_bit_in_file
-from harness.defaults import FEW, PASSWORD, REMOTE_ADMIN_SETTINGS
+from harness.defaults import FEW, PASSWORD, REMOTE_ADMIN_SETTINGS, SELF_DEACTIVATION
 from harness.eventually import eventually
 from harness.groups import joined
 from harness.installed import Machine
@@ -23,6 +24,7 @@ from harness.matrix import Client
 from harness.messages import read_messages
 from harness.node import NotReady, Release
 from harness.refusals import refusal, token_refusal
+from harness.remote_cli import PREFIX, PUBLIC
 from harness.scim import SCIM
 from harness.webhooks import Receiver, add_outgoing, invite
 from harness.wire import Transport
@@ -45,9 +47,21 @@ def _lose_entries_since_start(data):
     os.truncate(max((data / "log").glob("*.log")), 4096)
 
 
-def _accept_loss(node):
+def _accept_loss(node, *options):
     loss_ids = [row["loss_id"] for row in verify_log(node, status=2)["corrupt"]]
-    return run_log_command(node, "accept-loss", "--confirm-loss", *loss_ids, status=0)
+    return run_log_command(node, "accept-loss", "--confirm-loss", *loss_ids, *options, status=0)
+
+
+def _is_signed_in(browser):
+    return b'name="password"' not in browser.open(f"{PUBLIC['public_base_url']}{PREFIX}account").body
+
+
+def _open_my_account(node, name):
+    browser = Browser([node.port])
+    assert not _is_signed_in(browser)
+    browser.fill(user=name, password=PASSWORD)
+    assert _is_signed_in(browser)
+    return browser
 
 
 def _check_admission(node, anna, room, messages, is_soft=True):
@@ -163,6 +177,8 @@ def test_accepted_loss_revives_no_token_invitation_or_group_link(context):
 
     admit_clients(node.start())
     assert statuses() == refused
+    (ended,) = cli_json(node, "invitation", "list")["invitations"]
+    assert ended["expires_at"] <= time.time() * 1_000
     assert not [user for user in cli_json(node, "user", "list")["users"] if user["deactivated"]]
     assert "warbler setup --join" in node.cli("cluster", "add", "c", "--address", "127.0.0.1").stdout
     assert "b" not in [token["name"] for token in cli_json(node, "cluster", "token", "list")["tokens"]]
@@ -178,24 +194,29 @@ def test_recovery_after_an_accepted_loss_discards_no_unconfirmed_entry(context):
     _revoke(node.start())
     node.stop()
     _lose_entries_since_start(node.data)
-    first = verify_log(node, status=2)["corrupt"][0]["loss_id"]
-    assert "all losses together" in run_log_command(node, "accept-loss", "--confirm-loss", first, status=1).stderr
+    confirm = partial(run_log_command, node, "accept-loss", "--keep-sessions", "--confirm-loss", status=1)
+    loss_ids = [row["loss_id"] for row in verify_log(node, status=2)["corrupt"]]
+    assert f"Missing loss ID {loss_ids[1]}." in confirm(loss_ids[0]).stderr
+    assert f"{loss_ids[-1]} --keep-sessions" in run_log_command(node, "accept-loss", "--keep-sessions", status=1).stderr
     # An interrupted acceptance leaves only the marker.
     (node.data / "loss-accepted").touch()
     with pytest.raises(NotReady, match="accept-loss"):
         node.start()
+    assert "Cannot keep the sessions" in confirm(*loss_ids).stderr
     _accept_loss(node)
     _check_admission(node.start(), *prepared)
 
 
-@pytest.mark.ci
-@pytest.mark.timeout(120)
-def test_name_of_a_lost_account_passes_no_access_to_another_user(context):
-    node = context.node(settings=FEW).start()
+@pytest.mark.timeout(180)
+@pytest.mark.parametrize("remedy", ["accept-loss", pytest.param("accept-loss --keep-sessions", marks=pytest.mark.ci), "recover"])
+def test_name_of_a_lost_account_passes_no_access_to_another_user(context, remedy):
+    cluster = Cluster(context, 3 if remedy == "recover" else 1, REMOTE_ADMIN_SETTINGS)
+    node = cluster.nodes["a"]
     anna, room, _ = _prepare(node)
-    filler = anna.create_room()
+    filler, hall = anna.create_room(), anna.create_room(preset="public_chat")
     node.stop()
     anna = anna.clone(node.start().port)
+    scim = SCIM.with_new_owner(node)
 
     def separate_writes():
         """Keeps the writes before and after the call in different blocks of the write-ahead log."""
@@ -204,8 +225,14 @@ def test_name_of_a_lost_account_passes_no_access_to_another_user(context):
 
     separate_writes()
     begin = write_ahead.largest(node)[1]
-    for name in ("eve", "fred", "gina", "hugo", "ida"):
+    for name in ("eve", "fred", "gina", "hugo", "ida", "jane"):
         node.cli("user", "create", name, input=PASSWORD + "\n")
+    lena, max_ = (Client.register(node.port, name) for name in ("lena", "max"))
+    for client in (lena, max_):
+        client.join(hall)
+        # The account has stored the membership when a sync returns the room.
+        eventually(lambda client=client: hall in client.sync().get("rooms", {}).get("join", {}), "the user has joined")
+    created = scim.request("POST", "/Users", {"userName": "karl"}).json()
     end = write_ahead.largest(node)[1]
     separate_writes()
     node.cli("role", "assign", "fred", "administrator")
@@ -214,22 +241,89 @@ def test_name_of_a_lost_account_passes_no_access_to_another_user(context):
     eve = Client.login(node.port, "eve", PASSWORD)
     invite(anna, room, eve.user)
     eve.join(room)
-    node.kill()
+    lena.send(hall, "lena", "from a lost account")
+    levels = anna.state(hall, "m.room.power_levels")
+    anna.set_state(hall, "m.room.power_levels", {**levels, "users": {**levels.get("users", {}), max_.user: 100}})
+    jane = _open_my_account(node, "jane")
+    assert scim.request("PUT", f"/Users/{created['id']}", {"userName": "karl", "externalId": "k"}).status == 200
+    separate_writes()
+    for one in cluster.running():
+        one.kill()
     wal, _ = write_ahead.largest(node)
     for write in write_ahead.writes(node, wal):
         if begin < write.end <= end and write.records:
             flip_bit_in_file(wal, write.end - 1)
-    _accept_loss(node)
+    if remedy == "recover":
+        node.launch()
+        cluster.wait_until(lambda status: status["nodes_up"] == "1 of 3", node)
+        node.cli("cluster", "recover", "--yes", "--not-compromised", "--keep-sessions", timeout=120)
+    else:
+        _accept_loss(node, *remedy.split()[1:])
+        node.start()
 
-    admit_clients(node.start())
+    if remedy == "accept-loss":
+        admit_clients(node)
+    else:
+        anna.clone(node.port).send(room, "after", "after")
     users = {user["user_id"][1:].partition(":")[0]: user["deactivated"] for user in cli_json(node, "user", "list")["users"]}
-    assert users == {"anna": False, "bert": False, "eve": True, "fred": True, "gina": True, "hugo": True}
+    assert {name for name in users if users[name]} == {"eve", "fred", "gina", "hugo", "jane", "karl", "lena", "max"}
+    assert {"anna", "bert"} <= set(users) and "ida" not in users
     assert refusal(Client.register, node.port, "eve").errcode == "M_USER_IN_USE"
     eventually(lambda: joined(node, room) == {"anna"}, "the lost user has left the room")
-    for name in ("eve", "fred"):
+    for name in ("eve", "fred", "jane"):
         node.cli("user", "reactivate", name)
+    assert not _is_signed_in(jane)
     token_refusal(partial(eve.clone(node.port).get, "/_matrix/client/v3/account/whoami"))
     node.cli("rebuild")
+
+
+@pytest.mark.timeout(120)
+@pytest.mark.parametrize("release", [Release.CURRENT, Release.PREVIOUS])
+def test_browser_session_of_a_discarded_account_does_not_open_the_next_account_of_that_name(context, release):
+    node = context.node(settings=REMOTE_ADMIN_SETTINGS, release=release).start()
+    key, file = context.scratch / "recovery", context.scratch / "snapshot"
+    node.cli("user", "create", "anna", input=PASSWORD + "\n")
+    anna = _open_my_account(node, "anna")
+    export_snapshot(node, file, key)
+    node.cli("user", "create", "eve", input=PASSWORD + "\n")
+    eve = _open_my_account(node, "eve")
+    new = context.node("new", settings=REMOTE_ADMIN_SETTINGS)
+    restore(new, key, file).check_returncode()
+    new.start().cli("user", "create", "eve", input=PASSWORD + "\n")
+    anna.ports = eve.ports = [new.port]
+    # The first feature level cannot show which account a cookie belongs to, so a restore ends all browser sessions.
+    expected = [release is Release.CURRENT, False]
+    assert [_is_signed_in(anna), _is_signed_in(eve)] == expected
+    _open_my_account(new, "eve")
+    # The new account is older than a second recovery.
+    new.stop()
+    (new.data / "mark").unlink()
+    _accept_loss(new, "--keep-sessions")
+    new.start()
+    assert [_is_signed_in(anna), _is_signed_in(eve)] == expected
+
+
+@pytest.mark.timeout(120)
+def test_pending_erasure_of_a_discarded_account_does_not_erase_the_next_account_of_that_name(context):
+    node, key = context.node(settings={**FEW, **SELF_DEACTIVATION}).start(), context.scratch / "recovery"
+    anna, room, _ = _prepare(node)
+    node.cli("backup", "start", str(context.scratch / "target"), "--recovery-file", str(key))
+    wait_for_backup(node)
+    moment = restore_point()
+    eve, fred = (Client.register(node.port, name, PASSWORD) for name in ("eve", "fred"))
+    auth = {"type": "m.login.password", "user": "fred", "password": PASSWORD}
+    fred.post("/_matrix/client/v3/account/deactivate", {"erase": True, "auth": auth})
+    assert fred.user in node.cli("approval", "list").stdout
+    invite(anna, room, eve.user)
+    eve.join(room)
+    node.cli("hold", "place", room)
+    for name in ("anna", "eve"):
+        node.cli("user", "deactivate", name, "--erase", "--yes")
+    wait_for_backup(node)
+    new = context.node("new", settings=FEW)
+    restore(new, key, moment=moment).check_returncode()
+    pending = new.start().cli("approval", "list").stdout
+    assert anna.user in pending and eve.user not in pending and fred.user not in pending
 
 
 @pytest.mark.timeout(300)
@@ -261,8 +355,8 @@ def test_setup_starts_a_node_after_an_accepted_loss_and_the_backups_resume(conte
     machine.cli("user", "create", "carl", "--generate-password")
     wait_for_backup(machine)
     # The backup still has the lost entries, on the old timeline.
-    for name, time in (("carl", None), ("bert", moment)):
+    for name, point in (("carl", None), ("bert", moment)):
         new = context.node(name)
-        assert restore(new, key, moment=time).returncode == 0
+        assert restore(new, key, moment=point).returncode == 0
         users = [user["user_id"] for user in cli_json(new.start(), "user", "list")["users"]]
         assert users == ["@anna:warbler.test", f"@{name}:warbler.test"]

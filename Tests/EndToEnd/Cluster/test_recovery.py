@@ -10,8 +10,10 @@ from harness import write_ahead
 from harness.admin_commands import audit_entries
 from harness.cluster import Cluster
 from harness.cluster_chat import start_chat
+from harness.corruption import flip_bit_in_file
 from harness.defaults import FEW
 from harness.history import History, check_room, page_to_start
+from harness.log_tools import run_log_command
 from harness.matrix import Client
 from harness.messages import read_messages
 from harness.node import NotReady
@@ -255,3 +257,37 @@ def test_recovery_merges_both_survivors_after_three_of_five_nodes_are_lost(conte
     # Committed entries were on three of five nodes. The last few may have been only on the three lost nodes.
     assert len(missing) < 5, f"{len(missing)} of {history.acknowledged} are missing"
     ahead.kill()
+
+
+@pytest.mark.timeout(300)
+def test_recovery_keeps_the_keys_whose_rewrapping_is_corrupt_in_the_log(context):
+    two = Cluster(context, 2, FEW)
+    node = two.nodes["b"]
+    anna, _ = (Client.register(node.port, name) for name in ("anna", "bert"))
+    rooms = [anna.create_room() for _ in range(300)]
+    for room in rooms:
+        anna.send(room, "t", "word")
+    messages = [read_messages(anna, room) for room in rooms]
+    assert "unrecoverable" in node.cli("user", "deactivate", "bert", "--erase", "--yes").stdout
+    two.nodes["a"].kill()
+    node.stop()
+    entries = json.loads(run_log_command(node, "inspect", "keys", "--count", "1000", "--json", status=0).stdout)["entries"]
+    rewrapped = {("keys", entry["index"]) for entry in entries if "ewrapped" in str(entry["facts"])}
+
+    def corrupt_rewrapping():
+        for table in sorted((node.data / "log").glob("*.sst"), reverse=True):
+            for byte in range(table.stat().st_size - 8_192, 0, -8_192):
+                flip_bit_in_file(table, byte)
+                found = node.cli("log", "verify", "--json", "--config", str(node.config), check=False).stdout
+                lost = write_ahead.lost(json.loads(found)["corrupt"]) if found.strip() else set()
+                if lost and lost <= rewrapped:
+                    return True
+                flip_bit_in_file(table, byte)
+        return False
+
+    assert corrupt_rewrapping(), "no block contains only re-wrapped keys"
+    node.launch()
+    two.wait_until(lambda status: status["nodes_up"] == "1 of 2", node)
+    node.cli("cluster", "recover", "--yes", "--not-compromised", "--keep-sessions", timeout=120)
+    with anna.clone(node.port) as client:
+        assert [read_messages(client, room) for room in rooms] == messages

@@ -17,7 +17,7 @@ from harness.directories import directory_contents
 from harness.eventually import eventually
 from harness.matrix import Client
 from harness.messages import read_messages
-from harness.node import Release
+from harness.node import NotReady, Release
 from harness.raft_snapshots import SHORT_SNAPSHOTS, await_snapshots, stop_after_compactions
 
 AUTO_SECONDS = 6
@@ -270,6 +270,9 @@ def test_log_repair_that_needs_the_new_row_layout_ends_the_rollback(context):
     corrupt_snapshot(node)
     (node.data / "mark").unlink()
     node.cli("log", "accept-loss", "--config", str(node.config), "--confirm-loss", "watermark", "--keep-sessions")
+    node.release = Release.CURRENT
+    with pytest.raises(NotReady, match="feature level"):
+        node.start()
+    node.release = Release.NEXT
     assert read_messages(anna.clone(node.start().port), room) == messages
-    assert not json.loads(node.cli("cluster", "status", "--json").stdout)["upgrade"]["rollback_possible"]
-    assert _finalize(node, "--without-backup")["finalized"]
+    assert json.loads(node.cli("cluster", "status", "--json").stdout)["upgrade"]["feature_level"] == 3

@@ -403,7 +403,8 @@ package final class Node<Store: KeyValueStore>: Sendable {
             throw KeyError(
                 .keyUnknownEpoch,
                 "The server's keys are wrapped with a key epoch that is not in the cluster key ring",
-                remedy: "Restore the most recent keys/CLUSTER-KEYRING of this node"
+                remedy: "Restore the most recent keys/CLUSTER-KEYRING of this node. If you have "
+                    + "accepted the loss of entries of the partition `keys`, restore a backup instead"
             )
         }
         // The scheduler already serves the partition, but readers may see its fault cleared

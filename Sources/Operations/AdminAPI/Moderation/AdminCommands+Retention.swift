@@ -175,7 +175,7 @@ extension RetentionResponse {
         guard isPaused else { return }
         nextStep =
             "A restore or recovery paused expiry. Check the policy, the legal holds and the retention in "
-            + "`warbler audit status`, which the restore did not undo. Then "
+            + "`warbler audit status`, which it did not undo. Then "
             + "run `warbler retention resume`."
     }
 }

@@ -11,7 +11,7 @@ import MultiRaft
 package import NodeStorage
 import Partitions
 import Platform
-package import Primitives
+import Primitives
 import Projections
 import RocksKeyValue
 import Synchronization
@@ -87,15 +87,16 @@ package struct ClusterRecovery: Sendable {
     ///
     /// Call this after the partitions have started, and before any service does.
     ///
-    /// - Parameter time: The time up to which no entry was lost. A backup may have the lost entries,
-    ///   so a restore to a later time must read the old timeline.
     /// - Parameter progress: Receives the percentage done once per second.
     /// - Throws: `StartFailure` if the log has further losses, or if the disk lacks space.
-    package func completeAcceptedLoss(after time: HybridTimestamp, progress: (Int) -> Void) throws {
+    package func completeAcceptedLoss(_ marker: LossMarker, progress: (Int) -> Void) throws {
         try withSurvivingData(others: []) { survivor in
+            // A backup may have the lost entries, so a restore to a later time must read the old
+            // timeline.
+            let time = marker.completeUntil
             let pointInTime = min(time, survivor.agreed?.pointInTime ?? time)
             survivor.agreed?.pointInTime = pointInTime
-            _ = try rebuild(from: &survivor, keepsSessions: false) { percent, _ in
+            _ = try rebuild(from: &survivor, keepsSessions: marker.keepsSessions) { percent, _ in
                 progress(percent)
             } confirm: { survivor in
                 // The copy has blank entries in place of corrupt ones.

@@ -98,6 +98,8 @@ package enum RecoveredDirectory {
         if words[0] == "old" {
             try NodeFiles.createDirectory(aside)
             try move(from: directory, to: aside)
+            // The new key ring cannot decrypt the index.
+            try? remove("\(directory)/\(SearchIndexService.directoryName)")
             try write("new \(old)", in: directory)
         }
         try move(from: new, to: directory)

@@ -140,23 +140,14 @@ struct LossList {
         let examination: LogExamination
         /// The lost entries, or nil if no entry is known to be missing but acknowledged state is.
         let range: LostRange?
-
-        var isEnd: Bool {
-            guard case .durabilityViolation = examination.checkResult else { return false }
-            return range == examination.losses.first
-        }
     }
 
     let items: [Item]
-    let isWatermarkMissing: Bool
     /// The corrupt files that were skipped when the log was copied.
     let corruption: [DatabaseCopy.CorruptFile]
 
     init(_ found: [LogExamination], _ corruption: [DatabaseCopy.CorruptFile]) {
         self.corruption = corruption
-        isWatermarkMissing = found.contains {
-            $0.checkResult == .durabilityViolation(.watermarkMissing)
-        }
         items = found.flatMap { one -> [Item] in
             if one.losses.isEmpty, !one.isClean {
                 let isWatermark = one.checkResult == .durabilityViolation(.watermarkMissing)

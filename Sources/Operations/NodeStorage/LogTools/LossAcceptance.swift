@@ -15,9 +15,9 @@ import RocksKeyValue
 /// The command `warbler log accept-loss`, which runs on the data of a stopped node. It records the
 /// losses in the log itself, so that the node can start without the lost entries.
 ///
-/// Only losses that the administrator names, by the IDs that `log verify` prints, are accepted. All
-/// changes are made in a copy that replaces the log at the end, so a crash leaves either the old or
-/// the new log. The old log is kept next to the new one.
+/// The administrator must confirm every loss, by the IDs that `log verify` prints. All changes are
+/// made in a copy that replaces the log at the end, so a crash leaves either the old or the new
+/// log. The old log is kept next to the new one.
 package struct LossAcceptance {
     let files: NodeFiles
     let logger: Logger
@@ -38,26 +38,17 @@ package struct LossAcceptance {
             watermark: files.watermark.found,
             release: BuildInfo.release
         )
-        // Examine all partitions regardless of the request, because a new watermark must cover
-        // every one.
-        let everything = LogVerifyRequest()
-        let found = try LogTools(recovery: recovery).examine(everything, progress)
+        let found = try LogTools(recovery: recovery).examine(LogVerifyRequest(), progress)
         let list = LossList(found, copy.corruptFiles)
-        let lossIDs = request.lossIDs
         guard !list.isEmpty else {
             throw AdminFailure(
                 .logIntact,
                 "The log is intact. Nothing was changed."
             )
         }
-        try check(lossIDs, against: list, keepsSessions: request.keepSessions == true)
-        let wanted = found.compactMap { one in
-            let named = list.items.contains {
-                $0.examination.partition == one.partition && lossIDs.contains($0.lossID)
-            }
-            return named
-                ? one.keeping { lossIDs.contains("\(one.partition):\($0.first)-\($0.last)") } : nil
-        }
+        try check(request.lossIDs, against: list.lossIDs)
+        let affected = found.filter { !$0.isClean }
+        var marker = try makeMarker(keepsSessions: request.keepSessions == true)
         try checkIsUnreplicated(recovery)
         try files.auditSpool.add(
             offline: AdminRequest(\.logAcceptLoss, request),
@@ -68,23 +59,20 @@ package struct LossAcceptance {
         let log = files.logDatabase.options.path
         let movedLog = "\(log)-before-loss-\(WallTime.now.milliseconds / 1_000)"
         do {
-            let wasApplied = try wanted.contains { one in
+            let wasApplied = try affected.contains { one in
                 let indexes = try recovery.appliedIndexes(of: one.partition).map(\.index)
                 let applied = indexes.max() ?? .zero
                 return one.losses.contains { $0.first <= applied }
             }
             var watermarks: [WatermarkEntry] = []
-            var completeUntil = HybridTimestamp(.max)
-            for one in wanted {
+            for one in affected {
                 let identity = try recovery.identity(of: one.partition)
                 let (rows, mark, time) = try accept(one, as: identity, in: copy.store)
                 accepted += rows
                 watermarks.append(mark)
-                completeUntil = min(completeUntil, time)
+                marker.completeUntil = min(marker.completeUntil, time)
             }
-            if request.keepSessions != true {
-                try LossMarker.write(completeUntil: completeUntil, in: files.directory)
-            }
+            try marker.write(in: files.directory)
             // The state store may hold the only intact copy of what a Raft snapshot contained.
             try raiseRecordedLevel(to: try recovery.retakeCorruptSnapshots())
             if wasApplied { movedStateStore = try moveStateStoreAside() }
@@ -93,17 +81,14 @@ package struct LossAcceptance {
             try files.watermark.save(watermarks)
         } catch { throw AdminFailure(.diskIO, "\(error)") }
         try files.auditSpool.add(offline: AdminRequest(\.logAcceptLoss, request))
-        let left = list.lossIDs.filter { !lossIDs.contains($0) }
         return AcceptLossResponse(
             accepted: accepted,
-            remaining: left,
             oldStateDirectory: movedStateStore,
             oldLogDirectory: movedLog
         )
     }
 
-    /// Ends the option to roll back if the previous release cannot read the repaired log, so that
-    /// `cluster status` no longer offers it.
+    /// Makes the previous release refuse the data directory if it cannot read the repaired log.
     private func raiseRecordedLevel(to level: FeatureLevel) throws {
         guard try DataDirectoryIdentity.raiseLevel(to: level, in: files.directory) else { return }
         logger.log(.warning, "repaired snapshots prevent a rollback to the previous release")
@@ -143,75 +128,52 @@ package struct LossAcceptance {
         )
     }
 
-    private func check(
-        _ lossIDs: [String],
-        against list: LossList,
-        keepsSessions: Bool
-    ) throws(AdminFailure) {
-        let known = list.lossIDs
-        guard !lossIDs.isEmpty else {
-            throw AdminFailure(
-                .logUnconfirmed,
-                "Pass the IDs of the losses to accept to --confirm-loss: \(known.joined(separator: " "))"
-            )
-        }
-        for lossID in lossIDs where !known.contains(lossID) {
-            throw AdminFailure(
-                .logUnconfirmed,
-                "Unknown loss ID \(lossID). The valid IDs are: \(known.joined(separator: " "))"
-            )
-        }
-        // A lost end must be accepted first. Otherwise the entry that records another loss would
-        // reuse an acknowledged index.
-        for item in list.items where item.isEnd && !lossIDs.contains(item.lossID) {
-            let partition = item.examination.partition
-            guard
-                !list.items.contains(where: {
-                    $0.examination.partition == partition && lossIDs.contains($0.lossID)
-                })
-            else {
-                throw AdminFailure(
-                    .logUnconfirmed,
-                    "The end of the log of partition \(partition) is also lost and must be "
-                        + "accepted at the same time. Add \(item.lossID) to --confirm-loss."
-                )
-            }
-        }
-        let reason: String? =
-            if list.isWatermarkMissing {
-                "The durability watermark is missing"
-            } else if !list.corruption.isEmpty {
-                "A corrupt file can only be discarded completely"
-            } else if !keepsSessions {
-                "The recovery at the next start reads all partitions"
-            } else {
-                nil
-            }
-        guard let reason, !known.allSatisfy(lossIDs.contains) else { return }
+    /// Throws unless all losses are confirmed, because the recovery reads all partitions.
+    private func check(_ confirmed: [String], against known: [String]) throws(AdminFailure) {
+        let unknown = confirmed.first { !known.contains($0) }.map { "Unknown loss ID \($0)." }
+        let missing = known.first { !confirmed.contains($0) }.map { "Missing loss ID \($0)." }
+        guard let problem = unknown ?? missing else { return }
         throw AdminFailure(
             .logUnconfirmed,
-            "\(reason), so you must confirm all losses together: \(known.joined(separator: " "))"
+            "\(problem) Nothing was changed. Confirm all losses together with "
+                + "`--confirm-loss \(known.joined(separator: " "))`."
         )
     }
 
+    /// Returns a marker that covers the earlier losses whose recovery has not run yet.
+    private func makeMarker(keepsSessions: Bool) throws(AdminFailure) -> LossMarker {
+        let earlier: LossMarker?
+        do { earlier = try LossMarker.read(in: files.directory) } catch {
+            throw AdminFailure(.diskIO, "\(error)")
+        }
+        guard !keepsSessions || earlier?.keepsSessions != false else {
+            throw .badArgument(
+                "Cannot keep the sessions, because an earlier loss was accepted without "
+                    + "--keep-sessions and its recovery has not run yet. Omit that option."
+            )
+        }
+        let time = earlier?.completeUntil ?? HybridTimestamp(.max)
+        return LossMarker(completeUntil: time, keepsSessions: keepsSessions)
+    }
+
     private func accept(
-        _ wanted: LogExamination,
+        _ found: LogExamination,
         as identity: LogIdentity?,
         in store: RocksKeyValueStore
     ) throws -> (
         rows: [AcceptLossResponse.Loss], mark: WatermarkEntry, completeUntil: HybridTimestamp
     ) {
-        let partition = wanted.partition
+        let partition = found.partition
         let acknowledged = files.watermark.found?.expectation(for: partition)
         var log = try MessageLog.recover(partition, from: store, watermark: acknowledged).log
-        let completeUntil = wanted.losses.map { $0.after ?? log.base.clock }.min() ?? log.tail.clock
+        let completeUntil = found.losses.map { $0.after ?? log.base.clock }.min() ?? log.tail.clock
         try log.acceptLosses(
-            wanted,
+            found,
             acknowledged: acknowledged,
             identity: identity,
             now: WallTime.now
         ) { try store.write($0, sync: true) }
-        let ranges: [LostRange?] = wanted.losses.isEmpty ? [nil] : wanted.losses
+        let ranges: [LostRange?] = found.losses.isEmpty ? [nil] : found.losses
         let rows = ranges.map { range -> AcceptLossResponse.Loss in
             let indexes = range.map { "\($0.first)-\($0.last)" } ?? "none"
             logger.log(
@@ -219,7 +181,7 @@ package struct LossAcceptance {
                 "log loss accepted",
                 [
                     .partition: LogValue(partition.description), .index: LogValue(indexes),
-                    .reason: LogValue(range?.reason ?? "\(wanted.checkResult)"),
+                    .reason: LogValue(range?.reason ?? "\(found.checkResult)"),
                 ]
             )
             return .init(partition: partition.description, indexes: indexes)

@@ -366,7 +366,9 @@ struct ClusterRecover: ParsableCommand {
     @Flag(help: "Perform the recovery, which cannot be undone.") var yes = false
     @Flag(help: "Recover although the unreachable nodes ran later.")
     var force = false
-    @Flag(help: "Sign out no user and admit clients at once. A lost sign-out or lock is undone.")
+    @Flag(
+        help: "Sign out no user and admit clients at once. A lost sign-out, lock or hold is undone."
+    )
     var keepSessions = false
     @Flag(help: "Replace the server keys before serving clients. Use this if a node was stolen.")
     var compromised = false

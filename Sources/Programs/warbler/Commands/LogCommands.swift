@@ -128,10 +128,11 @@ struct LogAcceptLoss: ParsableCommand {
             the node rebuilds it from the log at the next start. The previous log and state store \
             are kept in the data directory as log-before-loss-* and state-before-loss-*.
 
-            The lost entries may have contained sign-outs and locks. At its next start, the node \
-            therefore runs a recovery like `warbler cluster recover`, which needs space for \
-            another copy. It signs out all users, stops the backups, and refuses clients until \
-            you admit them. The previous log and state store become unreadable within a week.
+            At its next start, the node runs a recovery like `warbler cluster recover`, which needs \
+            space for another copy. The recovery stops the backups, and ends all service tokens, \
+            join tokens and invitations. The lost entries may have contained sign-outs and locks, \
+            so it also signs out all users, and refuses clients until you admit them. The previous \
+            log and state store become unreadable within a week.
             """
     )
 
@@ -140,7 +141,7 @@ struct LogAcceptLoss: ParsableCommand {
         parsing: .upToNextOption,
         help: ArgumentHelp(
             """
-            The IDs of the losses to accept, separated by spaces, as printed by \
+            The IDs of all losses, separated by spaces, as printed by \
             `warbler log verify`. For example, 12:6-9 means entries 6 to 9 of partition 12.
             """,
             valueName: "id"
@@ -148,10 +149,7 @@ struct LogAcceptLoss: ParsableCommand {
     )
     var lossIDs: [String] = []
     @Flag(
-        help: """
-            Skip the recovery, sign out no user and admit clients at once. A lost sign-out or lock is \
-            undone, and the next user of a lost account's name inherits its access.
-            """
+        help: "Sign out no user and admit clients at once. A lost sign-out, lock or hold is undone."
     )
     var keepSessions = false
     @OptionGroup var node: NodeOptions
@@ -160,10 +158,12 @@ struct LogAcceptLoss: ParsableCommand {
         guard lossIDs.isEmpty else {
             let request = AcceptLossRequest(lossIDs: lossIDs, keepSessions: keepSessions)
             let notice =
-                "The next start signs out all users, refuses all clients and stops the backups. "
+                "The next start stops the backups, and ends all service tokens, join tokens and "
+                + "invitations. "
+                + (keepSessions ? "" : "It also signs out all users and refuses all clients. ")
                 + "Continue with `warbler guide RepairCorruptLog`."
             let response = try node.callOrRunOffline(\.logAcceptLoss, request)
-            return node.show(response, note: keepSessions ? nil : notice)
+            return node.show(response, note: notice)
         }
         let response = try node.callOrRunOffline(\.logVerify, .init())
         node.show(response)
@@ -171,12 +171,15 @@ struct LogAcceptLoss: ParsableCommand {
             throw Outcome.fail("The log is intact. Nothing was changed.", Outcome.refused)
         }
         let named = response.corrupt.map(\.lossID).joined(separator: " ")
+        let signOut =
+            "\nWithout --keep-sessions, this signs out all users and refuses clients until you admit "
+            + "them. If an upgrade from 0.9.0 is not finalized, it also removes their devices and "
+            + "encryption keys."
         throw Outcome.fail(
             "Nothing was changed. If you have a backup, restore it with `warbler setup --restore`. "
                 + "To discard these entries permanently instead, run:\n"
-                + "    warbler log accept-loss --confirm-loss \(named)\n"
-                + "Without --keep-sessions, this signs out all users. If an upgrade from 0.9.0 is "
-                + "not finalized, it also removes their devices and encryption keys.",
+                + "    warbler log accept-loss --confirm-loss \(named)"
+                + (keepSessions ? " --keep-sessions" : signOut),
             Outcome.refused
         )
     }

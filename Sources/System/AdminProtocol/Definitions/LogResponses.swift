@@ -80,16 +80,13 @@ package struct LogInspectResponse: Codable, Sendable {
     }
 }
 
-/// The result of `log.accept-loss`. `remaining` lists the loss IDs that were not accepted.
+/// The result of `log.accept-loss`.
 package struct AcceptLossResponse: Codable, Sendable {
     package let accepted: [Loss]
-    package let remaining: [String]
     @Nullable package var oldStateDirectory: String?
     package let oldLogDirectory: String
-    package init(
-        accepted: [Loss], remaining: [String], oldStateDirectory: String?, oldLogDirectory: String
-    ) {
-        (self.accepted, self.remaining) = (accepted, remaining)
+    package init(accepted: [Loss], oldStateDirectory: String?, oldLogDirectory: String) {
+        self.accepted = accepted
         (self.oldStateDirectory, self.oldLogDirectory) = (oldStateDirectory, oldLogDirectory)
     }
 
