@@ -113,6 +113,8 @@ class Organisation:
         self.context.cleanup.callback(client.close)
         first = client.sync(filter=LAZY_MEMBERS)
         assert set(first["rooms"]["join"]) == {self.rooms[room] for room in self.rooms_of(name)}, name
+        # The polls begin when all devices have signed in. An idle connection could time out just as its poll is sent.
+        client.close()
         return client, first["next_batch"]
 
     def start_apps(self, web_user, phone_user):

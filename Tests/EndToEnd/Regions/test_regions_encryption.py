@@ -12,7 +12,7 @@ from harness.checkout import ROOT
 from harness.defaults import PASSWORD
 from harness.element_x import sdk_environment
 from harness.eventually import eventually
-from harness.matrix import Client
+from harness.matrix import Client, Refused
 from harness.messages import ENCRYPTED
 from harness.regions import RegionalCluster
 
@@ -99,7 +99,12 @@ class Office:
 
     def _has_fallback_key(self, app):
         with Client(self.nodes[0].port, token=app("token")) as device:
-            return device.sync().get("device_unused_fallback_key_types")
+            try:
+                return device.sync().get("device_unused_fallback_key_types")
+            except Refused as refused:
+                # The app refreshes an expired token only with its own next request.
+                assert refused.errcode == "M_UNKNOWN_TOKEN", refused
+                return None
 
     def talk(self, senders, readers, topic):
         """Sends a message with a new room key from each sender, waits for the readers, and returns the texts."""
