@@ -53,6 +53,9 @@ async def main():
         await client.restore_session(expiring_session())
     else:
         await client.login(USER, PASSWORD, "Element X", None)
+    # A sync during the initialization uploads the device keys a second time. If the engine creates its fallback key
+    # between the two responses, it marks that key as published and never uploads it.
+    await client.encryption().wait_for_e2ee_initialization_tasks()
     delegate, open_rooms = Delegate(), {}
     # The engine stops a callback when its handle is released.
     handles = [client.set_delegate(delegate)]
