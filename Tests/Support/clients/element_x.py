@@ -15,7 +15,7 @@ import sys
 from pathlib import Path
 
 import matrix_sdk_python as sdk
-from element_x_screen import Progress, Screen, until
+from element_x_screen import Progress, Screen, start_sync, until
 from matrix_sdk_python._generated.matrix_sdk_crypto import CollectStrategy
 
 FOLDER, PASSWORD, ANNA, ANNAS_URL, BEN, BENS_URL, PHONES_URL = sys.argv[1:8]
@@ -40,8 +40,7 @@ class Device:
         )
         self.client = await builder.build()
         await self.client.login(user, PASSWORD, "Element X", None)
-        self.syncs = await self.client.sync_service().with_offline_mode().finish()
-        await self.syncs.start()
+        self.syncs = await start_sync(self.client)
         return self
 
     async def is_signed(self):

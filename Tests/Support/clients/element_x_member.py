@@ -14,7 +14,7 @@ import sys
 import urllib.request
 
 import matrix_sdk_python as sdk
-from element_x_screen import OrderedScreen, Progress, Screen, until
+from element_x_screen import OrderedScreen, Progress, Screen, start_sync, until
 
 FOLDER, URL, USER, PASSWORD, *OPTIONS = sys.argv[1:]
 
@@ -53,15 +53,10 @@ async def main():
         await client.restore_session(expiring_session())
     else:
         await client.login(USER, PASSWORD, "Element X", None)
-    # A sync during the initialization uploads the device keys a second time. If the engine creates its fallback key
-    # between the two responses, it marks that key as published and never uploads it.
-    await client.encryption().wait_for_e2ee_initialization_tasks()
     delegate, open_rooms = Delegate(), {}
-    # The engine stops a callback when its handle is released.
+    # The engine stops a callback or the sync when its handle is released.
     handles = [client.set_delegate(delegate)]
-    service = client.sync_service()
-    syncs = await (service.with_offline_mode() if "--reconnecting" in OPTIONS else service).finish()
-    await syncs.start()
+    handles.append(await start_sync(client, reconnects="--reconnecting" in OPTIONS))
     if "--unsigned" not in OPTIONS:
         state = client.encryption().verification_state
         await until("the device is signed", lambda: state() == sdk.VerificationState.VERIFIED)

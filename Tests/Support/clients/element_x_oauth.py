@@ -12,7 +12,7 @@ import os
 import sys
 
 import matrix_sdk_python as sdk
-from element_x_screen import Screen, until
+from element_x_screen import Screen, start_sync, until
 
 FOLDER, URL = sys.argv[1:3]
 
@@ -65,8 +65,7 @@ async def main():
     report((await client.url_for_oauth(app, None, None, None, None)).login_url())
     await client.login_with_oauth_callback((await asyncio.to_thread(sys.stdin.readline)).strip())
     report("in as", client.user_id())
-    syncs = await client.sync_service().with_offline_mode().finish()
-    await syncs.start()
+    syncs = await start_sync(client)
     room, sent = None, []
     while (line := (await asyncio.to_thread(sys.stdin.readline)).strip()) not in ("", "end"):
         if not room:

@@ -1,4 +1,4 @@
-"""The timeline that an Element X user sees, and a helper that waits for it to change."""
+"""The timeline that an Element X user sees, and helpers that start its sync and wait for it to change."""
 
 import asyncio
 import os
@@ -18,6 +18,17 @@ async def until(what, holds, seconds=SECONDS):
         await asyncio.sleep(0.05)
     print("did not hold:", what, flush=True)
     os._exit(1)
+
+
+async def start_sync(client, reconnects=True):
+    """Starts and returns the sync service of a client that has signed in."""
+    # A sync during the initialization uploads the device keys a second time. If the engine creates its fallback key
+    # between the two responses, it marks that key as published and never uploads it.
+    await client.encryption().wait_for_e2ee_initialization_tasks()
+    builder = client.sync_service()
+    service = await (builder.with_offline_mode() if reconnects else builder).finish()
+    await service.start()
+    return service
 
 
 class Progress(sdk.EnableRecoveryProgressListener):
