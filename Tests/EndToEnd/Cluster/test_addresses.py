@@ -1,4 +1,4 @@
-"""Tests of node address changes, and of the readiness of a node that cannot serve clients."""
+"""Tests of node address changes, the stored member list, and the readiness of a node that cannot serve clients."""
 
 import json
 
@@ -19,6 +19,12 @@ def _readiness(node):
     except ConnectionRefusedError:
         return None, "not listening yet"
     return response.status, response.json()["reasons"]
+
+
+def _listed(node, number):
+    """Returns the host and the state that the peers file of `node` gives for the node with this ID."""
+    rows = (line.split() for line in (node.data / "peers").read_text().splitlines())
+    return next((row[3].partition(":")[0], row[5]) for row in rows if row[:2] == ["node", str(number)])
 
 
 def _wait_without_quorum(node):
@@ -52,6 +58,9 @@ def test_ipv4_only_nodes_reconnect_after_their_addresses_change(context):
             and status["nodes"][2]["address"].startswith(f"{address}:"), a
         )  # fmt: skip
 
+        for node in (a, b):
+            eventually(lambda node=node: _listed(node, 3) == (address, "member"), "the peers store the new address")
+
         # Only one of three nodes remains, so it must report that it cannot serve clients.
         for node in (b, c):
             node.kill()
@@ -65,10 +74,16 @@ def test_ipv4_only_nodes_reconnect_after_their_addresses_change(context):
         assignments = [f"{number}={address}" for number, address in enumerate(addresses, 1)]
         for node in (a, b, c):
             _wait_without_quorum(node)
-        for node in (a, b, c):
+        # The crash lost the previous move from the state stores. Its replay must change no address.
+        for node in (a, b):
+            assert _listed(node, 3) == (address, "member")
             node.cli("cluster", "address", *assignments)
-        for node in (a, b, c):
+        for node in (a, b):
             node.wait_ready()
+        cluster.wait_until(lambda status: [one["address"].partition(":")[0] for one in status["nodes"][:2]] == addresses[:2], a)
+        assert [_listed(node, 3) for node in (a, b)] == [(addresses[2], "member")] * 2
+        c.cli("cluster", "address", *assignments)
+        c.wait_ready()
         cluster.wait_until(
             lambda status: status["failure_tolerance"] == 1
             and [one["address"].partition(":")[0] for one in status["nodes"]] == addresses, a
@@ -77,3 +92,25 @@ def test_ipv4_only_nodes_reconnect_after_their_addresses_change(context):
         b.stop()
         b.start()
         assert json.loads(b.cli("status", "--json").stdout)["ready"] is True
+
+
+def test_crash_does_not_readmit_a_removed_node(context):
+    cluster = Cluster(context, 3, FEW)
+    a, b, c = cluster.nodes.values()
+    # A clean stop flushes the state store, which then lists c as a member.
+    a.stop()
+    a.start()
+    c.kill()
+    cluster.wait_until(lambda status: status["nodes_up"] == "2 of 3", a)
+    # After the crash, the node replays this entry, but needs a quorum for the removal that follows.
+    cluster.token("d", a)
+    a.cli("cluster", "remove", "c", "--yes")
+    eventually(lambda: _listed(a, 3)[1] == "removed", "the removal is stored", interval=0.01)
+    a.kill()
+    b.kill()
+    a.launch()
+    _wait_without_quorum(a)
+    assert _listed(a, 3)[1] == "removed"
+    b.start()
+    a.wait_ready()
+    assert _listed(a, 3)[1] == "removed"

@@ -49,6 +49,19 @@ struct PeersFileTests {
         #expect(removed.isRemoved)
     }
 
+    @Test("A list of unknown age contributes only its removals")
+    func removalsFromAnotherList() throws {
+        let file = try file(of: 2)
+        var list = file.nodes
+        list[1].peer.address = PeerAddress(host: "10.0.0.9", port: 8449)
+        list[2].peer.membership = .member
+        #expect(file.nodes(withRemovalsFrom: list) == file.nodes)
+        #expect(file.nodes(withRemovalsFrom: []) == file.nodes)
+        list[0].peer.membership = .fenced
+        let memberships = file.nodes(withRemovalsFrom: list).map(\.peer.membership)
+        #expect(memberships == [.fenced, .member, .removed])
+    }
+
     @Test("A missing file is not an error")
     func missingFile() throws {
         try withTemporaryDirectory { directory in

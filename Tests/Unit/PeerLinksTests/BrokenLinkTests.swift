@@ -82,6 +82,28 @@ struct BrokenLinkTests {
         }
     }
 
+    @Test("A stale configured address does not replace the one that a connected peer announced")
+    func keepsAnnouncedAddress() async throws {
+        // Node 2 is split in two, so that its connections stay open while it refuses those of `a`.
+        let (a, listener, dialer) = (try LinkedNode(1), try LinkedNode(2), try LinkedNode(2))
+        try await LinkedNode.with([a]) {
+            try await listener.start()
+            _ = try await dialer.links.start(
+                listeningOn: .ownLoopback,
+                advertised: listener.address
+            )
+            var peer = dialer.peer
+            a.links.setPeers([peer])
+            dialer.links.setPeers([a.peer])
+            try await dialer.recorder.wait { $1.areConnected(PeerLane.allCases, to: a) }
+            peer.address = PeerAddress(host: "127.0.0.1", port: 1)
+            a.links.setPeers([peer])
+            listener.links.setPeers([Peer(a.id, a.key.peerKey, at: nil)])
+            try await a.recorder.wait { $1.areConnected(PeerLane.allCases, to: listener) }
+            for node in [listener, dialer] { await node.links.stop() }
+        }
+    }
+
     @Test("A broken connection is re-established automatically")
     func cut() async throws {
         let (a, b) = (try LinkedNode(1), try LinkedNode(2))

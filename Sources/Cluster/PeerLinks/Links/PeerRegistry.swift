@@ -87,9 +87,11 @@ final class PeerRegistry: Sendable {
         let cut = state.withLock { state in
             let old = state.peers
             state.peers = Dictionary(peers.map { ($0.node, $0) }) { $1 }
+            let connected = Set(state.connections.values.map(\.node))
             for (node, peer) in state.peers where old[node]?.address != peer.address {
-                // The configured address has changed, so it is newer than the advertised one.
-                state.addresses[node] = nil
+                // A changed address is newer than the advertised one, unless the peer is still
+                // connected: a node that moves connects again.
+                if !connected.contains(node) { state.addresses[node] = nil }
             }
             state.handshakes.peers = Set(
                 peers.compactMap(\.address).map { HandshakeLimiter.Source(host: $0.host) }

@@ -48,8 +48,9 @@ package final class ClusterLinks: Sendable {
         /// The settings that each peer sent when it last connected.
         var settings: [NodeID: SharedSettings] = [:]
         /// Addresses that an administrator overrode. An override applies while the control
-        /// partition still lists the old address.
+        /// partition still lists the old address, which is nil until a quorum has confirmed it.
         var moved: [NodeID: (from: PeerAddress?, to: PeerAddress)] = [:]
+        var freshness = Freshness.unconfirmed
         /// The time at which a rejected connection was last logged. Logging is rate-limited because
         /// anyone can connect.
         var refusedAt = WallTime.zero
@@ -90,7 +91,7 @@ package final class ClusterLinks: Sendable {
     let state: Mutex<State>
     /// The queue that serialises updates of the member list.
     let queue = DispatchQueue(label: "wbl-cluster")
-    private let publisher: NodeDescriptionPublisher
+    let publisher: NodeDescriptionPublisher
     private let handlers: PeerHandlers
 
     /// - Parameter services: The types of the messages that services exchange.
@@ -384,59 +385,6 @@ package final class ClusterLinks: Sendable {
         } ?? defaultPort
     }
 
-    // MARK: Member list
-
-    /// Schedules an update of the member list from the control partition.
-    package func membersMayHaveChanged() {
-        queue.async { [self] in
-            do { try syncMembers() } catch {
-                logger.log(
-                    .error,
-                    "cannot save the cluster member list",
-                    [.reason: LogValue("\(error)")]
-                )
-            }
-        }
-    }
-
-    /// Records that this node is removed and is about to destroy its keys, so that the next start
-    /// can explain why they are missing.
-    package func noteRemoval() throws {
-        try queue.sync {
-            guard var file = state.withLock({ $0.file }) else { return }
-            for item in file.nodes.indices where file.nodes[item].peer.node == file.own {
-                file.nodes[item].peer.membership = .removed
-            }
-            try file.write(seal)
-            state.withLock { [file] in $0.file = file }
-        }
-    }
-
-    private func syncMembers() throws {
-        let (node, file) = state.withLock { ($0.node, $0.file) }
-        guard let node, var file, !file.isRemoved else { return }
-        var nodes = try Self.registeredPeers(of: node)
-        // On a joining node that has not caught up, the state store is older than the file.
-        guard let own = nodes.firstIndex(where: { $0.peer.node == file.own }) else { return }
-        if nodes[own].peer.membership == .fenced { exitAsFenced() }
-        let listed = nodes[own].peer.address
-        let here = self.own?.peer.address ?? listed
-        nodes[own].peer.address = here
-        publisher.publish(here == listed ? nil : here, of: file.own, node, for: self)
-        for item in nodes.indices {
-            let moved = state.withLock { $0.moved[nodes[item].peer.node] }
-            guard let moved, moved.from == nodes[item].peer.address else { continue }
-            nodes[item].peer.address = moved.to
-        }
-        guard nodes != file.nodes else { return }
-        // Update the links before the file, so that a removed node is disconnected even if the disk
-        // is full.
-        state.withLock { $0.links }?.setPeers(nodes.map(\.peer))
-        file.nodes = nodes
-        try file.write(seal)
-        state.withLock { $0.file = file }
-    }
-
     // MARK: Address changes
 
     /// Applies changed machine addresses. Other nodes learn this node's address from its handshake
@@ -473,36 +421,16 @@ package final class ClusterLinks: Sendable {
             _ = try reopen(name: own.name, host: item.host, port: item.port)
             return
         }
-        let known = file.nodes[index].peer.address
-        let port = item.port ?? known?.port ?? Self.defaultPort
+        let port = item.port ?? file.nodes[index].peer.address?.port ?? Self.defaultPort
         let address = PeerAddress(host: item.host, port: port)
         file.nodes[index].peer.address = address
         try file.write(seal)
-        let rows = state.withLock { $0.node }.flatMap { try? Self.registeredPeers(of: $0) }
-        let registered = rows?.first { $0.peer.node == id }?.peer.address
         state.withLock { [file] state in
             state.file = file
-            state.moved[id] = (registered ?? known, address)
+            state.moved[id] = (nil, address)
+            if state.freshness == .confirmed { state.freshness = .unconfirmed }
         }
         state.withLock { $0.links }?.setPeers(file.nodes.map(\.peer))
-    }
-
-    /// Returns all nodes that have a key in the control partition, in ID order.
-    static func registeredPeers(of node: RocksNode) throws -> [NamedPeer] {
-        let control = node.view().reader(.control)
-        let fenced = try control.regionRecovery()?.fenced ?? []
-        return try control.nodes().compactMap { id, row in
-            guard row.state != .erased, let key = PeerKey(row.description.key) else {
-                return nil
-            }
-            let peer = Peer(
-                id,
-                key,
-                at: PeerAddress(row.description.address),
-                fenced.contains(id) ? .fenced : row.state.isRemoved ? .removed : .member
-            )
-            return NamedPeer(name: row.description.name, peer: peer)
-        }
     }
 
     // MARK: Connection events

@@ -64,6 +64,18 @@ package struct PeersFile: Equatable {
     /// Whether this node has been permanently removed, according to the file.
     package var isRemoved: Bool { nodes.first { $0.peer.node == own }?.peer.membership == .removed }
 
+    /// Returns the nodes, after applying the removals and fences of a list that may be older than
+    /// the file. Both are final, so they hold whichever list is newer.
+    package func nodes(withRemovalsFrom list: [NamedPeer]) -> [NamedPeer] {
+        let memberships = Dictionary(list.map { ($0.peer.node, $0.peer.membership) }) { $1 }
+        return nodes.map { node in
+            guard node.peer.membership == .member else { return node }
+            var node = node
+            node.peer.membership = memberships[node.peer.node] ?? .member
+            return node
+        }
+    }
+
     /// The contents of the file.
     package var text: String {
         var lines = [Self.title, "self \(own) \(port)"]
