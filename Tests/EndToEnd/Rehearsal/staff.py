@@ -28,7 +28,7 @@ _LAZY_MEMBERS = {"room": {"state": {"lazy_load_members": True}}}
 class PatientClient(Client):
     """A client that repeats a request after a network error, a server error or a rate limit, as Matrix apps do."""
 
-    #: The status of every failed attempt of all clients. A network error has the status 0.
+    #: The cause of every failed attempt of all clients, with the body that tells a node from the load balancer.
     failures = []
 
     def request(self, method, path, body=None):
@@ -37,9 +37,9 @@ class PatientClient(Client):
                 response = self.connection.request(method, path, body)
                 if response.status not in (429, 502, 503, 504):
                     return response
-                self.failures.append(response.status)
-            except OSError:
-                self.failures.append(0)
+                self.failures.append(f"{response.status} {response.body[:200].decode(errors='replace')}")
+            except OSError as error:
+                self.failures.append(type(error).__name__)
 
         return eventually(attempt, f"the server answers {method} {path}", PATIENCE_SECONDS, interval=1)
 
