@@ -34,6 +34,9 @@ final class HTTPFrontend: Sendable {
     private let redirect: HTTPServer?
     private let webClient: WebClientSite?
 
+    /// The number of requests so far, including the probes on `metrics.listen`.
+    var requestCount: Int { server.statistics.requests + (monitoring?.statistics.requests ?? 0) }
+
     /// Listens on every configured address.
     init(
         _ configuration: Configuration,

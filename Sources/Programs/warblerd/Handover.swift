@@ -12,7 +12,7 @@ import Primitives
 /// continues to serve while its leaderships and its clients move to the other nodes.
 struct Handover {
     let node: RocksNode
-    let server: HTTPServer
+    let frontend: HTTPFrontend
     let logger: Logger
 
     /// The time limit for the transfers, which allows several attempts for each partition.
@@ -20,8 +20,10 @@ struct Handover {
     /// The time limit for requests to cease. A load balancer that checks `/readyz` every second
     /// and needs two failures stops sending requests within this time.
     private static let trafficMilliseconds: UInt64 = 3_000
-    /// The time without a new request after which the clients are considered to have moved.
-    private static let quietMilliseconds: UInt64 = 500
+    /// The time without a new request after which the clients are considered to have moved. It
+    /// exceeds the interval of such checks, so they keep an idle node running. Otherwise the node
+    /// could restart unnoticed, and the load balancer would send it clients while it is not ready.
+    private static let quietMilliseconds: UInt64 = 1_500
 
     /// Blocks until the node may stop, for at most `limit` milliseconds. Returns immediately if the
     /// other nodes cannot serve without this one.
@@ -30,11 +32,11 @@ struct Handover {
         let began = MonotonicTime.now
         node.beginHandover()
         // A load balancer that forwards TCP can move a client only when the client reconnects.
-        server.endKeepAlive()
-        var (requests, lastRequest) = (server.statistics.requests, began)
+        frontend.server.endKeepAlive()
+        var (requests, lastRequest) = (frontend.requestCount, began)
         while case let progress = node.handoverProgress, progress != .impossible {
             let now = MonotonicTime.now
-            if case let count = server.statistics.requests, count != requests {
+            if case let count = frontend.requestCount, count != requests {
                 (requests, lastRequest) = (count, now)
             }
             let elapsed = now.milliseconds(since: began)

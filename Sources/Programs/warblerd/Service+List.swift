@@ -185,7 +185,7 @@ extension Service {
                 return []
             },
             stop: { [logger] in
-                Handover(node: core.node, server: frontend.server, logger: logger)
+                Handover(node: core.node, frontend: frontend, logger: logger)
                     .run(withinMilliseconds: UInt64(graceMilliseconds))
                 frontend.drain(withinMilliseconds: graceMilliseconds) {
                     core.client.releaseLongPolls()

@@ -7,9 +7,17 @@ import pytest
 
 from harness.cluster import Cluster
 from harness.cluster_chat import finish, start_chat
+from harness.eventually import eventually
 from harness.haproxy import Balancer
 from harness.history import History
 from harness.node import free_port
+
+VERSIONS = "/_matrix/client/versions"
+
+
+def _is_listening(node):
+    with socket.socket() as probe:
+        return probe.connect_ex(("127.0.0.1", node.port)) == 0
 
 
 @pytest.mark.timeout(120)
@@ -28,6 +36,23 @@ def test_documented_haproxy_configuration_skips_a_node_that_is_down(context):
             cluster.wait_until(lambda status: status["failure_tolerance"] == 1)
         finish(cluster, senders, accounts, room, history)
         context.note(f"{history.acknowledged} writes acknowledged through HAProxy")
+
+
+@pytest.mark.timeout(120)
+def test_load_balancer_drops_an_idle_node_before_it_starts_again(context):
+    cluster = Cluster(context, 3, {"partitions": {"count": 8}})
+    with Balancer(context, cluster.nodes.values(), free_port()) as balancer:
+        for node in cluster.nodes.values():
+            eventually(
+                lambda node=node: balancer.responds() and node.port in balancer.served(VERSIONS)[-3:],
+                "the load balancer uses the node",
+            )
+            node.stop()
+            node.launch()
+            # A starting node answers with status 503, which the load balancer would pass on.
+            eventually(lambda node=node: _is_listening(node), "the node listens", interval=0.01)
+            assert all(balancer.responds() for _ in range(6))
+            node.wait_ready()
 
 
 @pytest.mark.timeout(120)
