@@ -23,8 +23,8 @@ def _readiness(node):
 
 def _listed(node, number):
     """Returns the host and the state that the peers file of `node` gives for the node with this ID."""
-    rows = (line.split() for line in (node.data / "peers").read_text().splitlines())
-    return next((row[3].partition(":")[0], row[5]) for row in rows if row[:2] == ["node", str(number)])
+    peer = node.peers()[number]
+    return peer.address.partition(":")[0], peer.state
 
 
 def _wait_without_quorum(node):

@@ -49,7 +49,7 @@ def test_stolen_join_secret_admits_no_node_even_after_a_restore(context):
     second = int(time.time()) + 1
     eventually(lambda: time.time() > second + 1, "the restore point has passed")
     before = time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(second))
-    name = next(row.split()[2] for row in (thief.data / "peers").open() if f" {cluster.addresses['c']} " in row)
+    name = next(peer.name for peer in thief.peers().values() if peer.address == cluster.addresses["c"])
     cluster.wipe("c")
     first.cli("cluster", "remove", name, "--compromised", "--yes", "--recovery-file", str(recovery), timeout=120)
     wait_until_not_ready(thief.launch(), "join secret was revoked")

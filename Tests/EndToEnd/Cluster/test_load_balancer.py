@@ -11,13 +11,9 @@ from harness.eventually import eventually
 from harness.haproxy import Balancer
 from harness.history import History
 from harness.node import free_port
+from harness.wire import is_listening
 
 VERSIONS = "/_matrix/client/versions"
-
-
-def _is_listening(node):
-    with socket.socket() as probe:
-        return probe.connect_ex(("127.0.0.1", node.port)) == 0
 
 
 @pytest.mark.timeout(120)
@@ -50,7 +46,7 @@ def test_load_balancer_drops_an_idle_node_before_it_starts_again(context):
             node.stop()
             node.launch()
             # A starting node answers with status 503, which the load balancer would pass on.
-            eventually(lambda node=node: _is_listening(node), "the node listens", interval=0.01)
+            eventually(lambda node=node: is_listening(node.port), "the node listens", interval=0.01)
             assert all(balancer.responds() for _ in range(6))
             node.wait_ready()
 

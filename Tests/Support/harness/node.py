@@ -11,6 +11,7 @@ import socket
 import subprocess
 import time
 import unittest
+from collections import namedtuple
 from enum import Enum
 from pathlib import Path
 
@@ -39,6 +40,8 @@ UNLIMITED = {
 
 # Every process that a test starts inherits this. Release 0.9.0 ignores the variable, but rejects the equivalent option.
 os.environ["WARBLER_ALLOW_TESTING_SETTINGS"] = "1"
+
+Peer = namedtuple("Peer", "name address key state")
 
 _started = set()
 
@@ -326,6 +329,11 @@ class Node:
     def status(self):
         """Returns the output of `warbler status`."""
         return json.loads(self.cli("status", "--json").stdout)
+
+    def peers(self):
+        """Returns the `Peer` for each node ID in the `peers` file. The node need not be running."""
+        rows = (line.split() for line in (self.data / "peers").read_text().splitlines())
+        return {int(row[1]): Peer(*row[2:]) for row in rows if row[0] == "node"}
 
     def log_text(self):
         return self.log.read_text(errors="replace") if self.log.exists() else ""
