@@ -15,7 +15,7 @@ from harness.disk_usage import directory_size
 from harness.eventually import eventually
 from harness.history import page_to_start
 from harness.matrix import Client
-from harness.raft_snapshots import await_snapshots, data_partitions
+from harness.raft_snapshots import await_snapshots, data_partitions, is_idle
 from harness.search import await_index
 
 USERS = 10
@@ -29,15 +29,20 @@ LATEST_MESSAGE = {"room": {"timeline": {"limit": 1, "types": ["m.room.message"]}
 NO_ROOMS = {"room": {"rooms": []}}
 
 
-def _settled_size(directory):
-    """Returns the size between two compactions. A running compaction has both its input and its output on disk."""
+def _settled_size(node):
+    """Returns the size of the data directory between two compactions.
+
+    A running compaction has both its input and its output on disk. A background write causes another snapshot,
+    which remains beside the previous one until its compaction, while the size does not change.
+    """
     sizes = []
 
     def last_two():
-        sizes.append(directory_size(directory))
+        size = directory_size(node.data)
+        sizes.append(size if all(map(is_idle, data_partitions(node).values())) else None)
         return sizes[-2:]
 
-    eventually(last_two, "the size has stopped changing", until=lambda two: two == [two[0]] * 2, interval=0.5)
+    eventually(last_two, "the node is idle and has a constant size", until=lambda two: two[0] and two == [two[0]] * 2, interval=0.5)
     return sizes[-1]
 
 
@@ -139,7 +144,7 @@ def test_sizes_after_expiry_are_close_to_those_of_the_survivors(context):
     for server in (fresh, aged):
         server.expire()
 
-    sizes = {"data directory": (_settled_size(fresh.node.data), _settled_size(aged.node.data))}
+    sizes = {"data directory": (_settled_size(fresh.node), _settled_size(aged.node))}
     expected = fresh.restored_bytes()
     # The base backup that omits the expired messages follows the snapshots.
     read = eventually(
@@ -164,7 +169,7 @@ def test_node_and_backup_sizes_level_off_over_ten_cycles(context):
     for _ in range(10):
         server.chat(count, server.rooms[1:])
         server.expire()
-        nodes.append(_settled_size(server.node.data))
+        nodes.append(_settled_size(server.node))
         targets.append(_size_with_one_base_backup(server.target))
     context.note(f"node: {nodes}; target: {targets}")
     for sizes in (nodes, targets):

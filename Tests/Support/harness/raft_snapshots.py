@@ -21,6 +21,11 @@ def control_and_audit(node):
     return {one["partition"]: one for one in node.status()["partitions"] if one["partition"] in ("0", "audit")}
 
 
+def is_idle(partition):
+    """Returns whether the status shows a compacted log with only the entry that seals the latest snapshot."""
+    return partition["compacted_index"] == partition["snapshot_index"] == partition["last_index"] - 1 > 0
+
+
 def await_snapshots(node, seconds=120, earlier=None, partitions=data_partitions):
     """Waits until every entry that the node has now is in a Raft snapshot and has left the node's disk.
 
@@ -30,9 +35,7 @@ def await_snapshots(node, seconds=120, earlier=None, partitions=data_partitions)
     ends = {number: one["last_index"] for number, one in (earlier or partitions(node)).items()}
 
     def is_done(one, end):
-        # The entry that seals the last snapshot of an idle partition remains in the log.
-        is_idle = one["compacted_index"] == one["snapshot_index"] == one["last_index"] - 1 > 0
-        return is_idle or one["compacted_index"] >= end
+        return is_idle(one) or one["compacted_index"] >= end
 
     return eventually(
         lambda: partitions(node),
