@@ -64,8 +64,8 @@ class Device(Client):
         content = {"number": number, "padding": "x" * size}
         self.put(f"{CLIENT}/sendToDevice/m.test/{number}", {"messages": {other.user: {other.device: content}}})
 
-    def receive_through(self, last):
-        numbers, since = [], None
+    def receive_through(self, last, since):
+        numbers = []
         while last not in numbers:
             response = self.sync(since, 10_000)
             numbers += [event["content"]["number"] for event in response.get("to_device", {}).get("events", [])]
@@ -219,12 +219,13 @@ def test_keys_need_no_other_region_and_queued_messages_survive_a_crash(context):
         here.post(f"{CLIENT}/keys/device_signing/upload", {"master_key": master})
         here.put(f"{CLIENT}/profile/{here.user}/displayname", {"displayname": "Busy"})
 
-    since = lin.sync()["next_batch"]
+    # Running clients continue with their tokens. An initial sync would wait until the node has received the backlog.
+    since = {client.user: client.sync()["next_batch"] for client in (anna, mei, lin)}
     cluster.cut("asia")
     _concurrently(use_keys, (anna, mei), (mei, anna))
-    update = lin.sync(since)
+    update = lin.sync(since[lin.user])
     assert mei.user in update["device_lists"]["changed"]
-    assert mei.user in lin.get(f"{CLIENT}/keys/changes?from={since}&to={update['next_batch']}")["changed"]
+    assert mei.user in lin.get(f"{CLIENT}/keys/changes?from={since[lin.user]}&to={update['next_batch']}")["changed"]
 
     leader = cluster.leaders(cluster.in_region("asia"))[cluster.partition_of(room)]
     leader.kill()
@@ -234,5 +235,5 @@ def test_keys_need_no_other_region_and_queued_messages_survive_a_crash(context):
     cluster.heal()
     for here, there in (anna, mei), (mei, anna):
         here.share(there, 80)
-        assert there.receive_through(80) == list(range(81))
+        assert there.receive_through(80, since[there.user]) == list(range(81))
     assert max(fastest.values()) < 0.2, f"a request waited for the other region: {fastest}"
