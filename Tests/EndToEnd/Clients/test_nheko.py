@@ -44,13 +44,12 @@ async def _nheko(context, desktop):
     ben.join(room)
     window = Nheko(desktop, b.url, ben)
 
-    async def click_until(what, holds, *positions, seconds=60):
-        """Clicks `positions` until `holds()` is true. A click has no effect before its button appears."""
+    async def repeat_until(what, holds, action, seconds=60):
+        """Repeats `action` until `holds()` is true. A click has no effect before its button appears."""
         async with asyncio.timeout(seconds):
             while not holds():
                 assert window.process.poll() is None, "nheko has exited"
-                for position in positions:
-                    await asyncio.to_thread(desktop.click, position)
+                await asyncio.to_thread(action)
                 await anna.listen(timeout=300)
 
     def signatures():
@@ -59,15 +58,15 @@ async def _nheko(context, desktop):
         return keys.get(ben.user, {}).get(ben.device, {}).get("signatures", {}).get(ben.user, {})
 
     # Expect two signatures: the device's own, and one by the self-signing key that nheko created.
-    await click_until("nheko has cross-signed its device", lambda: len(signatures()) == 2, window.SET_UP)
+    await repeat_until("nheko has cross-signed its device", lambda: len(signatures()) == 2, window.set_up_encryption)
     await sync_until("Anna knows Ben's device", lambda: ben.device in anna.client.device_store[ben.user], anna)
     await anna.send_text(room, "is this our boat?")
     rows = (b"\0" + bytes(COLOUR) * 300) * 200
     await anna.show(room, "boat.png", png_of(300, 200, rows))
     # The message contains the image's URL and key, so a visible image proves that nheko decrypted the message.
     shown = lambda: desktop.count(COLOUR) > 200 * 150  # noqa: E731
-    await click_until("the image is displayed", shown, window.HAVE_SEEN_KEY, window.FIRST_ROOM)
-    await asyncio.to_thread(desktop.type, "no, ours is blue")
+    await repeat_until("the image is displayed", shown, window.open_unread_room)
+    await asyncio.to_thread(window.send, "no, ours is blue")
     await sync_until("Anna decrypts Ben's reply", lambda: "no, ours is blue" in anna.read, anna)
     assert not anna.unread, "a message could not be decrypted"
     await anna.client.close()

@@ -57,10 +57,6 @@ class Desktop:
     def click(self, place):
         self.run("xdotool", "mousemove", *map(str, place), "click", "1")
 
-    def type(self, text):
-        self.run("xdotool", "type", text)
-        self.run("xdotool", "key", "Return")
-
     def rows(self):
         """Returns the screen's rows. Each pixel is four bytes: blue, green, red and padding."""
         # Xvfb keeps its frame buffer in a file that has a header, a colour map and the pixels.
@@ -152,10 +148,8 @@ class NewNheko:
 class Nheko:
     """An nheko instance that starts logged in. Its window fills the screen."""
 
-    #: Click positions for the encryption setup dialog, the recovery key dialog and the first room.
-    SET_UP, HAVE_SEEN_KEY, FIRST_ROOM = (1047, 861), (1146, 483), (130, 75)
-
     def __init__(self, desktop, url, client):
+        self.desktop = desktop
         folder = desktop.folder / "config" / "nheko"
         folder.mkdir(parents=True)
         # nheko allows only one instance per profile on a machine.
@@ -170,3 +164,22 @@ class Nheko:
             "[profile]\n" + "\n".join(lines) + "\n"
         )
         self.process = desktop.start("nheko", "--profile", profile)
+
+    def set_up_encryption(self):
+        """Confirms the encryption setup dialog, if it is open."""
+        self.desktop.click((1047, 861))
+
+    def open_unread_room(self):
+        """Closes the recovery key dialog, if it is open, and opens the room that has unread messages.
+
+        A click on the room would not be safe to repeat, because a second click closes the room.
+        """
+        self.desktop.click((1146, 483))
+        self.desktop.click((130, 400))
+        self.desktop.run("xdotool", "key", "alt+a")
+
+    def send(self, text):
+        """Types a message into the open room and sends it."""
+        self.desktop.click((700, 880))
+        self.desktop.run("xdotool", "type", text)
+        self.desktop.run("xdotool", "key", "Return")
