@@ -296,13 +296,17 @@ Status OpenFamilies(const wdb_options& options, const rocksdb::DBOptions& databa
     // Recovery replays range deletions.
     const HintPause pause(store->hints_paused.get());
     std::vector<ColumnFamilyHandle*> handles;
+#if ROCKSDB_MAJOR >= 10
+    std::unique_ptr<DB> opened;
+#else
     DB* opened = nullptr;
+#endif
     Status status =
         options.read_only
             ? DB::OpenForReadOnly(database, store->path, descriptors, &handles, &opened)
             : DB::Open(database, store->path, descriptors, &handles, &opened);
     if (!status.ok()) return status;
-    store->db.reset(opened);
+    store->db = std::unique_ptr<DB>(std::move(opened));
     for (ColumnFamilyHandle* handle : handles) {
         const uint32_t id = handle->GetID();
         if (store->families.size() <= id) store->families.resize(id + 1, nullptr);
