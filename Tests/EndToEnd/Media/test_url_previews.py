@@ -17,7 +17,7 @@ from harness.cluster import Cluster
 from harness.compiler import compile_c
 from harness.hostile import long_run
 from harness.http_proxy import HTTPProxy
-from harness.internet import AZURE, OTHER_PUBLIC, OWN, PUBLIC, PUBLIC_IPV6, Internet, head, page, redirect
+from harness.internet import OTHER_PUBLIC, OWN, PUBLIC, PUBLIC_IPV6, Internet, head, page, redirect
 from harness.matrix import Client, Refused
 from harness.media import content, download, png, png_of, png_size, thumbnail
 from harness.node import NotReady
@@ -32,17 +32,12 @@ DEADLINE_SECONDS = 10
 SLACK_SECONDS = 8
 SECRET = page("<title>Internal secret</title>")
 
-#: The web server is reachable at each of these hosts.
+#: The test's own web server is reachable at each of these hosts. EgressTests classifies the other private addresses.
 INTERNAL_HOSTS = [
     "127.0.0.1", "127.8.9.10", "localhost", "0.0.0.0", "2130706433", "0x7f.1", "0177.0.0.1", "[::1]", "[::]",
-    "[::ffff:127.0.0.1]", "[::ffff:7f00:1]", "169.254.169.254", "[::ffff:169.254.169.254]", "10.0.0.5", "[fd00::5]",
-    "[64:ff9b::7f00:1]", "[fe80::1%lo]", "intranet.test", "metadata.test", "mapped.test", "loopback6.test",
-    OWN, AZURE,
+    "[::ffff:127.0.0.1]", "[::ffff:7f00:1]", "intranet.test", "mapped.test", "loopback6.test", OWN,
 ]  # fmt: skip
-INTERNAL_NAMES = {
-    "intranet.test": ["10.0.0.5"], "metadata.test": ["169.254.169.254"], "mapped.test": ["::ffff:127.0.0.1"],
-    "loopback6.test": ["::1"],
-}  # fmt: skip
+INTERNAL_NAMES = {"intranet.test": ["127.0.0.5"], "mapped.test": ["::ffff:127.0.0.1"], "loopback6.test": ["::1"]}
 
 
 def start(context, internet, **sections):
@@ -139,8 +134,8 @@ def test_internal_addresses_are_never_contacted_and_all_failures_look_the_same(c
     internet.requests.clear()
 
     node, anna = start(context, internet, media={"url_preview_blocked_networks": [OTHER_PUBLIC]})
-    origins = [f"http://{host}" for host in [*INTERNAL_HOSTS, "[fe80::1]", "own.test", OTHER_PUBLIC]]
-    origins += ["https://127.0.0.1", f"http://127.0.0.1:{node.port}", "http://10.0.0.5:81", "http://absent.test"]
+    origins = [f"http://{host}" for host in [*INTERNAL_HOSTS, "[::1%lo]", "own.test", OTHER_PUBLIC]]
+    origins += ["https://127.0.0.1", f"http://127.0.0.1:{node.port}", "http://127.0.0.5:81", "http://absent.test"]
     origins += ["http://site.test:22", "https://site.test:22"]
     for number, origin in enumerate(origins):
         internet.pages[f"/hop{number}"] = redirect(f"/to{number}")
@@ -170,12 +165,12 @@ def test_internal_addresses_are_never_contacted_and_all_failures_look_the_same(c
 def test_dns_rebinding_never_reaches_the_internal_address(context, uses_proxy):
     internet = Internet(context)
     answers = itertools.chain([[PUBLIC]], itertools.repeat(["127.0.0.1"]))
-    internet.names |= {"rebind.test": lambda: next(answers), "mixed.test": ["127.0.0.1", "10.0.0.5", PUBLIC]}
+    internet.names |= {"rebind.test": lambda: next(answers), "mixed.test": ["127.0.0.1", "127.0.0.5", PUBLIC]}
     internet.pages = {
         "/start": redirect("http://rebind.test/next"),
         "/next": with_image("http://rebind.test/a.png"),
         "/a.png": page(png(8, 8), "image/png"),
-        "/inward": redirect("http://169.254.169.254/next"),
+        "/inward": redirect("http://127.0.0.5/next"),
     }
     proxy = context.cleanup.enter_context(HTTPProxy())
     node, anna = start(context, internet, outbound={"proxy": proxy.url} if uses_proxy else {})

@@ -14,7 +14,7 @@ from harness.sites import Certificate
 
 def test_container_names_and_a_default_port_work_on_three_nodes(context):
     internet = Internet(context)
-    internet.names["my_bridge"] = ["10.0.0.5"]
+    internet.names["my_bridge"] = ["127.0.0.5"]
     internet.pages = dict.fromkeys(["/?hook", "/_matrix/app/v1/ping"], page("{}", "application/json"))
     base = "https://chat.example.org"
     settings = {

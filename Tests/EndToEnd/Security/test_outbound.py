@@ -9,7 +9,7 @@ import pytest
 from harness.eventually import eventually
 from harness.http_proxy import HTTPProxy
 from harness.matrix import Client, Refused
-from harness.push_gateway import PATH, PushGateway
+from harness.push_gateway import PushGateway
 
 API = "/_matrix/client/v3"
 FEW = {"partitions": {"count": 8}}
@@ -70,8 +70,10 @@ def test_push_uses_the_proxy_with_credentials(context, tmp_path):
 def test_proxy_receives_no_request_for_a_private_or_unknown_host(context):
     with HTTPProxy() as proxy, PushGateway() as gateway:
         node = context.node(settings=FEW | {"outbound": {"proxy": proxy.url}}).start()
-        hosts = ["localhost", "127.0.0.1", "0x7f000001", "[::1]", "169.254.169.254", "internal.invalid"]
-        bodies = [gateway.pusher(host) | {"data": {"url": f"https://{host}{PATH}"}} for host in hosts]
+        # EgressTests classifies the other private addresses.
+        hosts = ["localhost", "127.0.0.1", "0x7f000001", "[::ffff:127.0.0.1]", "internal.invalid"]
+        url = gateway.url.replace("http:", "https:")
+        bodies = [gateway.pusher(host) | {"data": {"url": url.replace("127.0.0.1", host)}} for host in hosts]
         notify(node, *bodies)
         eventually(
             lambda: node.metric("warbler_push_failures_total"),

@@ -1,4 +1,4 @@
-"""An isolated network namespace with public and private addresses, a DNS server and a web server.
+"""An isolated network namespace with public addresses, a DNS server and a web server.
 
 The calling thread enters the namespace, and so do the threads and nodes that it starts afterwards. The namespace has
 only a loopback interface, so no packet leaves the machine.
@@ -21,8 +21,6 @@ from .sites import Certificate
 PUBLIC, OTHER_PUBLIC, PUBLIC_IPV6 = "93.184.216.34", "93.184.217.1", "2606:2800:220::1"
 #: The public address of the machine itself.
 OWN = "93.184.218.1"
-AZURE = "168.63.129.16"
-_PRIVATE = ("10.0.0.5", "169.254.169.254", "fd00::5", "fe80::1", "64:ff9b::7f00:1")
 _CLONE_NEWNET = 0x4000_0000
 
 
@@ -86,10 +84,8 @@ class Internet:
     @staticmethod
     def _enter_namespace(context):
         # A local route delivers the packets without making the address one of the machine's own.
-        commands = [f"route add local {address} dev lo" for address in (PUBLIC, OTHER_PUBLIC, PUBLIC_IPV6, AZURE)]
-        for address in (OWN, *_PRIVATE):
-            commands.append(f"address add {address} dev lo" + (" nodad" if ":" in address else ""))
-        enter_network_namespace(context, commands)
+        commands = [f"route add local {address} dev lo" for address in (PUBLIC, OTHER_PUBLIC, PUBLIC_IPV6)]
+        enter_network_namespace(context, [*commands, f"address add {OWN} dev lo"])
 
     def attach(self, node):
         """Makes a node that was not started yet use the DNS server and trust the web server's certificate."""
