@@ -3,7 +3,7 @@
 name: warbler-cluster
 
 x-container: &container
-  image: localhost/warbler:${WARBLER_IMAGE_TAG:-0.10.0}
+  image: localhost/warbler:${WARBLER_IMAGE_TAG:-0.11.0}
   # Compose builds the image for node-1 unless it is already loaded.
   pull_policy: never
   read_only: true

@@ -4,7 +4,7 @@ name: warbler
 
 services:
   warbler:
-    image: localhost/warbler:${WARBLER_IMAGE_TAG:-0.10.0}
+    image: localhost/warbler:${WARBLER_IMAGE_TAG:-0.11.0}
     # Compose builds the image unless it is already loaded.
     pull_policy: never
     build:

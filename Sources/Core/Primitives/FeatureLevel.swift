@@ -34,14 +34,14 @@ package struct Release: Sendable, Hashable {
     package var levels: ClosedRange<FeatureLevel>
 
     /// The release that these sources build.
-    package static let current = Release(version: "0.10.0", levels: .first ... .latest)
+    package static let current = Release(version: "0.11.0", levels: .first ... .latest)
 
     #if TEST_FEATURE_LEVEL
     /// The predecessor of the current release, from which tests upgrade.
     package static let previous = Release(version: "0.9.0", levels: .first ... .first)
 
     /// An imaginary successor of the current release, to which tests upgrade.
-    package static let next = Release(version: "0.10.1-test", levels: .latest ... .test)
+    package static let next = Release(version: "0.11.1-test", levels: .latest ... .test)
     #endif
 }
 

@@ -202,7 +202,7 @@ def test_upgrade_script_rolls_a_broken_release_back_and_installs_a_good_one(cont
     result = upgrade()
     assert result.returncode == 0, result.stdout + result.stderr
     chat.check_and_send("after the upgrade")
-    assert versions() == (f"{current}+2", "0.10.1-test")
+    assert versions() == (f"{current}+2", "0.11.1-test")
     assert "is the newest version" in upgrade().stdout
 
 

@@ -79,11 +79,11 @@ def test_helm_halts_a_broken_release_then_upgrades_rolls_back_and_finalizes_unde
         _check_that_the_broken_release_halts(release)
         _await_rollout(release, current)
         _upgrade(release, "next")
-        _await_rollout(release, "0.10.1-test")
+        _await_rollout(release, "0.11.1-test")
         kubernetes.run("helm", "rollback", "warbler")
         _await_rollout(release, current)
         _upgrade(release, "next")
-        _await_rollout(release, "0.10.1-test")
+        _await_rollout(release, "0.11.1-test")
 
         with traffic.clients[0].clone() as client:
             with pytest.raises(Refused, match="finalize"):

@@ -80,8 +80,8 @@ def test_finalization_needs_the_new_release_everywhere_and_a_backup(context):
     # A node of the old release shows the same state and gives the same refusal.
     for node in (a, c):
         _await_upgrade(cluster, node, state="mixed", available_level=2, snapshots_paused=True, rollback_possible=True)
-        cluster.wait_until(lambda seen: [each.get("version") for each in seen["nodes"]] == ["0.10.1-test"] * 2 + ["0.10.0"], node)
-        assert "Node c still runs version 0.10.0" in _refusal(node, "--without-backup")
+        cluster.wait_until(lambda seen: [each.get("version") for each in seen["nodes"]] == ["0.11.1-test"] * 2 + ["0.11.0"], node)
+        assert "Node c still runs version 0.11.0" in _refusal(node, "--without-backup")
     assert "snapshots and log truncation are paused" in c.cli("cluster", "status").stdout
 
     c.restart_as(Release.NEXT)
@@ -101,11 +101,11 @@ def test_finalization_needs_the_new_release_everywhere_and_a_backup(context):
         assert node.metric("warbler_feature_level") == 3
     assert not _finalize(c)["finalized"]
 
-    line(a, "cluster.feature-level", before="2", after="3", version="0.10.1-test", trigger="command")
+    line(a, "cluster.feature-level", before="2", after="3", version="0.11.1-test", trigger="command")
     assert len(lines(a, "cluster.feature-level")) == 1
     line(a, "cluster.finalize", outcome="failed", code="E-CLUSTER-UPGRADE", arg_without_backup="true")
     line(a, "cluster.finalize", outcome="succeeded")
-    assert {entry["version"] for entry in lines(a, "node.start")} == {"0.10.0", "0.10.1-test"}
+    assert {entry["version"] for entry in lines(a, "node.start")} == {"0.11.0", "0.11.1-test"}
 
     # A new node records the cluster's level before its first start.
     cluster.release = Release.NEXT
@@ -198,7 +198,7 @@ def test_console_follows_an_upgrade_in_every_language(context):
     window = console.window(owner, "cluster")
     shows(window, "Feature level 2")
     b.restart_as(Release.NEXT)
-    shows(window, "The nodes run different versions", "log truncation are paused", "still runs version 0.10.0")
+    shows(window, "The nodes run different versions", "log truncation are paused", "still runs version 0.11.0")
     console.look(window, "upgrade-mixed")
 
     # The browser reports the requests that fail while its node restarts.

@@ -70,7 +70,7 @@ def test_broken_build_is_rolled_back_at_the_first_node_and_a_good_build_replaces
     build_in_checkout(checkout, Release.NEXT)
     assert run("--observe", "2").count("Upgrading the node") == size
     assert checkout.cli("guide") == "The next index\n"
-    await_version("0.10.1-test")
+    await_version("0.11.1-test")
     assert filecmp.cmp(installed.with_suffix(".previous"), binary("warblerd"), shallow=False)
     run("--uninstall")
     assert list(installed.parent.iterdir()) == []

@@ -22,7 +22,7 @@ from harness.remotes import start_minio
 from harness.traffic import Traffic
 from harness.upgrades import wait_for_upgrade
 
-VERSIONS = {Release.PREVIOUS: "0.9.0", Release.CURRENT: "0.10.0"}
+VERSIONS = {Release.PREVIOUS: "0.9.0", Release.CURRENT: "0.11.0"}
 
 
 def _json(node, *words):
