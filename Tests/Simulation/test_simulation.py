@@ -16,7 +16,7 @@ from harness.node import Release
 #: The simulator also checks that a run contains enough faults, which holds on average and not for every seed.
 SEEDS_PER_TEST = 10
 SEEDS_IN_CI = 5
-#: A run with regions has a shorter fault phase, so that the full tier can afford 2,000 of them.
+#: A run with regions has a shorter fault phase, so that the long tier can afford 2,000 of them.
 REGION_OPTIONS = ("--regions", "--minutes", 0.4)
 REGION_SEEDS_IN_CI = 4
 REGION_SEEDS_PER_TEST = 100
@@ -64,6 +64,11 @@ def _simulate(*arguments, limits=(), release=Release.CURRENT):
     return subprocess.run(command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, errors="replace")
 
 
+def _sweep(first, seeds, count, *, in_full=1):
+    """Returns `count` consecutive ranges of seeds. All but the first `in_full` run only in the long tier."""
+    return [pytest.param(first + n * seeds, seeds, marks=pytest.mark.long if n >= in_full else ()) for n in range(count)]
+
+
 def _tail(run, lines):
     return "\n".join(run.stdout.splitlines()[-lines:])
 
@@ -88,7 +93,7 @@ def test_simulated_clusters_keep_all_invariants(offset, seeds):
     [
         pytest.param(0, REGION_SEEDS_IN_CI, marks=pytest.mark.ci),
         (REGION_SEEDS_IN_CI, 12 - REGION_SEEDS_IN_CI),
-        *((12 + n * REGION_SEEDS_PER_TEST, REGION_SEEDS_PER_TEST) for n in range(20)),
+        *_sweep(12, REGION_SEEDS_PER_TEST, 20),
     ],
 )
 def test_simulated_regions_keep_all_invariants(offset, seeds):
@@ -102,7 +107,7 @@ def test_simulated_regions_keep_all_invariants(offset, seeds):
     ("offset", "seeds"),
     [
         pytest.param(0, 2, marks=pytest.mark.ci),
-        *((2 + n * REGION_SEEDS_PER_TEST, REGION_SEEDS_PER_TEST) for n in range(20)),
+        *_sweep(2, REGION_SEEDS_PER_TEST, 20),
     ],
 )
 def test_simulated_regional_accounts_keep_all_invariants(offset, seeds):
@@ -137,9 +142,7 @@ def test_simulated_key_rotations_keep_all_invariants(seeds, options):
 
 
 @pytest.mark.timeout(900)
-@pytest.mark.parametrize(
-    ("offset", "seeds"), [pytest.param(0, 3, marks=pytest.mark.ci), *((3 + n * 100, 100) for n in range(20))]
-)
+@pytest.mark.parametrize(("offset", "seeds"), [pytest.param(0, 3, marks=pytest.mark.ci), *_sweep(3, 100, 20)])
 def test_healthy_majority_makes_progress_beside_slow_nodes(offset, seeds):
     run = _simulate("--seed", int(os.environ.get("WARBLER_SEED", 1)) + offset, "--seeds", seeds, *SLOW_OPTIONS)
     assert run.returncode == 0, _tail(run, 60)
@@ -168,7 +171,9 @@ def test_simulated_sync_responses_equal_the_responses_from_rows(offset, seeds):
 
 @pytest.mark.timeout(900)
 @pytest.mark.parametrize(
-    ("offset", "seeds"), [pytest.param(0, 2, marks=pytest.mark.ci), *((2 + n * 50, 50) for n in range(40))]
+    ("offset", "seeds"),
+    # The third range is the first without regional accounts.
+    [pytest.param(0, 2, marks=pytest.mark.ci), *_sweep(2, 50, 40, in_full=3)],
 )
 def test_simulated_region_recoveries_keep_all_invariants(offset, seeds):
     accounts = ["--regional-accounts"] if offset // 100 % 2 == 0 else []
