@@ -26,6 +26,9 @@ struct DemoCommand: ParsableCommand {
     )
 
     func run() throws {
+        #if DEBUG
+        try buildServer()
+        #endif
         umask(0o077)
         Interruption.install(for: [SIGINT, SIGTERM, SIGHUP, SIGPIPE])
         let cluster = try DemoCluster(in: fullPath(environmentValue("TMPDIR") ?? "/var/tmp"))
@@ -43,6 +46,17 @@ struct DemoCommand: ParsableCommand {
         if let failure { throw Outcome.fail("\(failure)", Outcome.refused) }
         if demo?.hasFailedCheck == true { throw Outcome.checkFailed }
     }
+
+    #if DEBUG
+    /// Builds the server in the checkout, because `swift run warbler demo` builds only the CLI.
+    private func buildServer() throws {
+        // A debug build is in CHECKOUT/.build/PLATFORM/debug.
+        let checkout = parent(of: parent(of: parent(of: parent(of: OfflineNode.daemonPath))))
+        guard exists(checkout + "/Package.swift") else { return }
+        Terminal.show("Building warblerd. The first build takes several minutes.")
+        _ = try runTool(["swift", "build", "--package-path", checkout, "--product", "warblerd"])
+    }
+    #endif
 
     /// Returns the next line without its spaces, or nil if the input ends or the output is closed.
     private func readCommand() -> String? {
