@@ -23,7 +23,7 @@ let (compilerFlags, linkerFlags): ([String], [String]) =
         )
     // The test build has assertions, the inactive bugs that the simulator must find, and the
     // feature level of an imaginary next release.
-    case "test": (["-assert-config", "Debug", "-DPLANTED_BUGS", "-DTEST_FEATURE_LEVEL"], [])
+    case "test": (["-assert-config", "Debug", "-DPLANTED_BUGS", "-DTEST_FEATURE_LEVEL"], ["-use-ld=lld"])
     case "fuzz":
         (["-assert-config", "Debug", "-sanitize=fuzzer,address"], ["-sanitize=fuzzer,address"])
     // The end of this file adds the sanitizer to the C targets.
@@ -54,7 +54,7 @@ let packages = [
 ]
 
 // This file is the only list of the modules, and the architecture tests read it. A target may import
-// its dependencies and theirs. See `Specs/Development/Modules.md`.
+// its dependencies and theirs. See `Specs/Development/Extending.md`.
 func dependencies(_ names: [String]) -> [Target.Dependency] {
     names.map { name in
         packages[name].map { .product(name: name, package: $0) } ?? .target(name: name)
@@ -378,7 +378,7 @@ let package = Package(
         supportProgram(
             "reference-data",
             at: "Support/ReferenceData",
-            ["AdminProtocol", "Alerting", "Observability"]
+            ["AdminProtocol", "Alerting", "Doctor", "Observability"]
         ),
 
         // MARK: Tests
@@ -461,16 +461,16 @@ if variant == "fuzz" {
     )
 }
 
+func name(of dependency: Target.Dependency) -> String {
+    switch dependency {
+    case .targetItem(let name, _), .productItem(let name, _, _, _), .byNameItem(let name, _): name
+    @unknown default: fatalError("Package.swift cannot name the dependency \(dependency)")
+    }
+}
+
 // SwiftPM compiles a target again only if one of its direct dependencies has changed. Code that uses
 // the outdated layout of a type from an indirect dependency crashes, so all dependencies become direct.
 do {
-    func name(of dependency: Target.Dependency) -> String {
-        switch dependency {
-        case .targetItem(let name, _), .productItem(let name, _, _, _), .byNameItem(let name, _):
-            name
-        @unknown default: fatalError("Package.swift cannot name the dependency \(dependency)")
-        }
-    }
     let direct = Dictionary(
         uniqueKeysWithValues: package.targets.map { ($0.name, $0.dependencies.map(name(of:))) }
     )
@@ -489,20 +489,33 @@ for target in package.targets where target.type == .executable {
     target.linkerSettings = [.unsafeFlags(linkerFlags + ["-Xlinker", "-z", "-Xlinker", "now"])]
 }
 
-// These modules only format the results of others. Without optimization they compile about seven
-// times as fast, whereas optimizing for size saves almost nothing.
-for target in package.targets where ["Console", "warbler"].contains(target.name) {
-    target.swiftSettings = unoptimized
-}
-
+// An unoptimized module compiles in a third of the time or less, whereas optimizing for size saves nothing.
+// The release build optimizes every module that a message, a restore or an import passes through.
+let rarelyRunModules: Set = [
+    "AdminAPI", "AdminProtocol", "Alerting", "Console", "Doctor", "Monitoring", "WebUI", "warbler",
+]
+// The test build optimizes only the modules in which the simulator spends its time.
+let simulatedModules: Set = [
+    "AuditLog", "ChangeFeeds", "Encryption", "Homeserver", "KeyValue", "MatrixModel", "MatrixRules",
+    "MessageLog", "Partitions", "Primitives", "Projections", "Queries", "Raft", "RaftSnapshots",
+    "Simulator", "Sync",
+]
 // Other modules can neither inline nor specialize `package` declarations, even `@inlinable` ones, so
 // comparing two log indexes would be a dynamic call. `-enable-testing` makes the optimizer treat the
 // declarations as public. It adds no test code.
-let inlinedModules = [
+let inlinedModules: Set = [
     "KeyValue", "MatrixModel", "MatrixRules", "Primitives", "Projections", "Sync",
 ]
-for target in package.targets where inlinedModules.contains(target.name) {
-    target.swiftSettings = settings + [.unsafeFlags(["-enable-testing"])]
+for target in package.targets where target.swiftSettings != nil {
+    if inlinedModules.contains(target.name) {
+        target.swiftSettings = settings + [.unsafeFlags(["-enable-testing"])]
+    } else if rarelyRunModules.contains(target.name) {
+        target.swiftSettings = unoptimized
+    } else if variant == "test", target.path?.hasPrefix("Sources/") == true,
+        !simulatedModules.contains(target.name)
+    {
+        target.swiftSettings = unoptimized
+    }
 }
 
 if let variant, ["address", "thread"].contains(variant) {
@@ -534,4 +547,13 @@ if variant == "thread" {
 // program needs only that target's dependencies.
 if let only = Context.environment["WARBLER_TEST_TARGET"] {
     package.targets.removeAll { $0.isTest && $0.name != only }
+}
+
+// `Deploy/build` names the programs that it needs, so that one build compiles them side by side.
+if let programs = Context.environment["WARBLER_PROGRAMS"]?.split(separator: " ").map(String.init) {
+    let needsTests = programs.contains { $0.hasSuffix(".xctest") }
+    let roots = package.targets.filter { $0.isTest ? needsTests : programs.contains($0.name) }
+    let needed = Set(roots.flatMap { [$0.name] + $0.dependencies.map(name(of:)) })
+    package.targets.removeAll { !needed.contains($0.name) && $0.type != .plugin }
+    package.products.removeAll { !needed.contains($0.name) }
 }

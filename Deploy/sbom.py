@@ -3,7 +3,7 @@
 
 Lists the third-party components of the programs for Deploy/package, either as a CycloneDX 1.6 software
 bill of materials or as licence notices. The programs' symbols show which components are linked. The versions come
-from Package.resolved, the sources in .build/checkouts and the Swift toolchain that built the programs.
+from Package.resolved, the sources in .build/variants/active/checkouts and the Swift toolchain that built the programs.
 """
 
 import json
@@ -14,7 +14,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 ROOT = Path(__file__).resolve().parents[1]
-CHECKOUTS = ROOT / ".build/checkouts"
+CHECKOUTS = ROOT / ".build/variants/active/checkouts"
 PROGRAMS = ("warblerd", "warbler", "warbler-convert")
 SWIFT_LICENCE = "Apache-2.0 WITH Swift-exception"
 

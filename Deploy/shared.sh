@@ -88,28 +88,12 @@ show_help() {
     case ${1-} in -h | --help) exit 0 ;; *) exit 64 ;; esac
 }
 
-# Runs `swift build` with the given arguments and prints its progress twice a minute. If the build fails,
-# it prints the errors. The complete output is in .build/last-build.log.
-swift_build() (
-    local log=$ROOT/.build/last-build.log began=$SECONDS next=$((SECONDS + 15)) build step
-    mkdir -p "$ROOT/.build"
-    swift build "$@" >"$log" 2>&1 </dev/null &
-    build=$!
-    trap 'kill "$build" 2>/dev/null; exit 130' INT TERM
-    while kill -0 "$build" 2>/dev/null; do
-        sleep 0.2
-        [ "$SECONDS" -ge "$next" ] || continue
-        next=$((SECONDS + 30))
-        step=$(tr '\r' '\n' <"$log" | grep -oE '^\[[0-9]+/[0-9]+\]' | tail -n 1 | tr -d '[]')
-        printf '  building: %s after %s\n' "${step:-fetching packages}" "$(format_duration $((SECONDS - began)))"
-    done
-    if ! wait "$build"; then
-        grep -E -A 4 '(error|warning):' "$log" | grep -v '^--$' | head -n 120
-        printf 'The build failed. Its complete output is in %s.\n' "$log"
-        return 1
-    fi
-    printf '  built in %s\n' "$(format_duration $((SECONDS - began)))"
-)
+# Prints the path of the C compiler that belongs to the Swift toolchain.
+swift_clang() {
+    local resources
+    resources=$(swift -print-target-info | sed -n 's/.*"runtimeResourcePath": "\(.*\)".*/\1/p')
+    echo "${resources%/lib/swift}/bin/clang"
+}
 
 # Prints Swift's major and minor version, such as `6 3`, or nothing if Swift is not installed.
 swift_version() {

@@ -6,6 +6,11 @@
 #include <rocksdb/env.h>
 #include <rocksdb/options.h>
 #include <rocksdb/statistics.h>
+#include <rocksdb/version.h>
+
+#if ROCKSDB_MAJOR * 100 + ROCKSDB_MINOR < 708
+#error "Warbler requires RocksDB 7.8 or later."
+#endif
 
 #include <atomic>
 #include <cstdint>

@@ -1,4 +1,4 @@
-"""Deploy/build keeps the commit in the programs current without compiling them again."""
+"""Deploy/build compiles only what has changed, keeps the variants apart, and checks the libraries first."""
 
 import fcntl
 import os
@@ -8,52 +8,99 @@ from pathlib import Path
 
 import pytest
 
-pytestmark = [pytest.mark.ci, pytest.mark.timeout(60)]
+from harness.node import Missing
 
 ROOT = Path(__file__).resolve().parents[3]
-# Replaces the Swift toolchain. It links the real CBuildInfo into a program that prints the commit.
+# Replaces `swift build`, which takes minutes. Like SwiftPM, it keeps the object files that exist. It links the real
+# CBuildInfo into a program that prints the commit.
 SWIFT = """#!/bin/sh
+[ "$1" != -print-target-info ] || exec {swift} "$1"
 [ "$1" = build ] || exit 0
 echo >>.build/compilations
-mkdir -p .build/release
-cc -O2 -I Sources/include -o .build/release/warblerd Sources/*.c
+products=.build/variants/active/$(uname -m)-unknown-linux-gnu/release
+for object in NIOCore.build/a.swift.o Main.build/a.swift.o; do
+    mkdir -p "$products/${{object%/*}}"
+    [ -e "$products/$object" ] || echo "$WARBLER_BUILD" | tee "$products/$object" >>.build/objects
+done
+cc -O2 -I Sources/CLibraries/CBuildInfo/include -o "$products/warblerd" Sources/*/*/*.c
 """
 MAIN = '#include <stdio.h>\n#include "CBuildInfo.h"\nint main(void) { puts(warbler_build_commit()); }\n'
 
 
-def test_build_writes_the_commit_and_compiles_only_changed_sources(tmp_path):
-    shutil.copytree(ROOT / "Deploy", tmp_path / "Deploy")
-    shutil.copytree(ROOT / "Sources/CLibraries/CBuildInfo", tmp_path / "Sources")
-    (tmp_path / "Sources/main.c").write_text(MAIN)
-    (tmp_path / "Package.swift").touch()
-    (tmp_path / "Tests").mkdir()
-    (tmp_path / "swift").write_text(SWIFT)
-    (tmp_path / "swift").chmod(0o755)
-    environment = {"PATH": f"{tmp_path}:{os.environ['PATH']}"}
+class Checkout:
+    def __init__(self, root):
+        self.root, self.main = root, root / "Sources/Programs/Main/main.c"
+        shutil.copytree(ROOT / "Deploy", root / "Deploy")
+        shutil.copytree(ROOT / "Sources/CLibraries/CBuildInfo", root / "Sources/CLibraries/CBuildInfo")
+        self.main.parent.mkdir(parents=True)
+        self.main.write_text(MAIN)
+        (root / "Package.swift").touch()
+        (root / "Tests").mkdir()
+        (root / "swift").write_text(SWIFT.format(swift=shutil.which("swift")))
+        (root / "swift").chmod(0o755)
 
-    def run(*command):
-        return subprocess.check_output(command, cwd=tmp_path, env=environment, text=True, timeout=30).strip()
+    def run(self, *command):
+        environment = {"PATH": f"{self.root}:{os.environ['PATH']}"}
+        return subprocess.check_output(command, cwd=self.root, env=environment, text=True, timeout=50).strip()
 
-    def commit():
-        run("git", "add", "Package.swift", "Sources")
-        run("git", "-c", "user.name=Test", "-c", "user.email=test@example.org", "commit", "-m", "Change")
-        return run("git", "rev-parse", "--short=8", "HEAD")
+    def commit(self):
+        self.run("git", "add", "Package.swift", "Sources")
+        self.run("git", "-c", "user.name=Test", "-c", "user.email=test@example.org", "commit", "-m", "Change")
+        return self.run("git", "rev-parse", "--short=8", "HEAD")
 
-    def build():
+    def build(self, variant="server"):
         """Returns the commit that the program prints, and the number of compilations so far."""
-        run("Deploy/build", "server", "warblerd")
-        return run(".build-server/warblerd"), len((tmp_path / ".build/compilations").read_text())
+        self.run("Deploy/build", variant, "warblerd")
+        return self.run(f".build-{variant}/warblerd"), len((self.root / ".build/compilations").read_text())
 
-    assert build() == ("unknown", 1)
-    run("git", "init", "--quiet")
-    first = commit()
-    assert build() == (first, 1)
-    (tmp_path / "Sources/main.c").write_text(MAIN + "\n")
-    assert build() == (f"{first}-dirty", 2)
-    second = commit()
-    assert build() == (second, 2)
+
+@pytest.mark.ci
+def test_build_writes_the_commit_and_compiles_only_changed_sources(tmp_path):
+    checkout = Checkout(tmp_path)
+    assert checkout.build() == ("unknown", 1)
+    checkout.run("git", "init", "--quiet")
+    first = checkout.commit()
+    assert checkout.build() == (first, 1)
+    checkout.main.write_text(MAIN + "\n")
+    assert checkout.build() == (f"{first}-dirty", 2)
+    second = checkout.commit()
+    assert checkout.build() == (second, 2)
 
     # An up-to-date variant does not wait for the build of another variant.
     with open(tmp_path / ".build/variant.lock") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)
-        assert build() == (second, 2)
+        assert checkout.build() == (second, 2)
+
+
+@pytest.mark.ci
+def test_variants_share_the_packages_and_keep_their_own_objects(tmp_path):
+    checkout = Checkout(tmp_path)
+    for edits, variant in enumerate(["test", "server", "test", "server"]):
+        checkout.main.write_text(MAIN + "\n" * edits)
+        checkout.build(variant)
+        (own,) = tmp_path.glob(".build/variants/active/*/release/Main.build/a.swift.o")
+        assert own.read_text().strip() == variant
+    assert (tmp_path / ".build/objects").read_text().split() == ["test", "test", "server"]
+
+
+@pytest.mark.ci
+def test_first_build_names_an_unsuitable_library_and_compiles_nothing(tmp_path):
+    checkout = Checkout(tmp_path)
+    (tmp_path / "Sources/CLibraries/CAbsent").mkdir()
+    (tmp_path / "Sources/CLibraries/CAbsent/CAbsent.c").write_text("#include <absent.h>\n")
+    with pytest.raises(subprocess.CalledProcessError) as failure:
+        checkout.build()
+    assert "The library Absent is missing" in failure.value.output and "absent.h" in failure.value.output
+    assert not (tmp_path / ".build/compilations").exists()
+
+
+@pytest.mark.timeout(300)
+@pytest.mark.parametrize("release", ["8", "newest"])
+def test_c_modules_compile_with_other_releases_of_rocksdb(context, release):
+    headers = ROOT / f".build-cache/rocksdb-{release}/include"
+    if not headers.exists():
+        raise Missing("The headers of RocksDB are not installed. Run `Tests/prepare full`.")
+    done = subprocess.run([ROOT / "Deploy/check-libraries", "-isystem", headers], capture_output=True, text=True)
+    assert done.returncode == 0, done.stdout
+    version = (headers / "rocksdb/version.h").read_text()
+    context.note("RocksDB " + version.partition("#define ROCKSDB_MAJOR ")[2].split()[0])
