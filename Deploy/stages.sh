@@ -8,7 +8,7 @@ cd "$ROOT" || exit 1
 
 # begin TIER: empties the tier's result directory and sets RESULTS.
 begin() {
-    RESULTS=$ROOT/.build-cache/results/$1
+    RESULTS=$ROOT/.build-cache/results/$1 JOURNALS=''
     mkdir -p "$RESULTS" && exec 7>"$RESULTS.lock" || exit 1
     if ! flock -n 7; then
         printf 'This test tier is already running in this checkout. Wait for it to finish.\n' >&2
@@ -31,12 +31,12 @@ stage() {
     return "$status"
 }
 
-# Checks the Swift formatting, the Python code and the shell scripts. If a single test target is selected,
+# Checks the Swift formatting, the Python code and the shell scripts. With the argument `changed`,
 # it checks only the Swift files and shell scripts that differ from HEAD or are untracked.
 lint_stages() {
     local sources=(Package.swift Sources Tests) scripts changed
     mapfile -t scripts < <(grep -rlE '^#!.*\b(ba)?sh\b' Deploy Tests .ci | sort)
-    if [ -n "${WARBLER_TEST_TARGET-}" ] && changed=$(changed_files); then
+    if [ "${1-}" = changed ] && changed=$(changed_files); then
         mapfile -t sources < <(grep -E '^(Package|(Sources|Tests)/.*)\.swift$' <<<"$changed")
         # A change to a sourced file can affect any script.
         grep -q '^Deploy/.*\.sh$' <<<"$changed" ||
@@ -46,10 +46,10 @@ lint_stages() {
         stage format swift format lint --strict --parallel --recursive --configuration .swift-format \
             "${sources[@]}"
     if Tests/lint --install; then
-        stage ruff Tests/lint
+        stage python-lint Tests/lint
     else
-        stage ruff Tests/report --skip ruff "$RESULTS/ruff.xml" \
-            'ruff is not installed. Run Tests/lint with access to PyPI.'
+        stage python-lint Tests/report --skip ruff "$RESULTS/python-lint.xml" \
+            'ruff and mypy are not installed. Run Tests/lint with access to PyPI.'
     fi
     [ "${#scripts[@]}" -gt 0 ] || return 0
     if command -v shellcheck >/dev/null; then
@@ -92,8 +92,49 @@ run_swift_tests() {
     return "$status"
 }
 
-# Prints the summary and exits with the status of the whole run.
+# use_python_tests TIER VARIANT: selects the tests that match PATTERN, and the programs that they run.
+use_python_tests() {
+    export WARBLER_BIN=$ROOT/.build-$2 PATH=$ROOT/.venv-tests/bin:$PATH
+    PYTEST=("$ROOT/.venv-tests/bin/python" -m pytest --tier "$1" -k "$PATTERN")
+}
+
+# Sets JOURNALS to a directory that survives an interruption. A run with the same tier, pattern and files
+# finds the results of the earlier parts there.
+keep_journals() {
+    local digest
+    digest=$({
+        echo "$PATTERN ${WARBLER_SEED-} ${WARBLER_PREVIOUS_BIN-}"
+        find Package.swift README.md Deploy Sources Specs Tests .github \
+            \( -name __pycache__ -o -name .pytest_cache \) -prune -o -type f -print0 | LC_ALL=C sort -z |
+            xargs -0 sha256sum
+    } | sha256sum)
+    JOURNALS=$RESULTS-${digest:0:16}
+    mkdir -p "$JOURNALS" || exit 1
+}
+
+# python_tests NAME WORKERS MARKERS PATH…: runs the selected tests as one stage.
+python_tests() {
+    local options=(--junit-xml "$RESULTS/$1.xml" -n "$2" -m "$3")
+    if [ -n "$JOURNALS" ]; then
+        ln -s "$JOURNALS/$1" "$RESULTS/$1.journal"
+        options+=("--journal=$JOURNALS/$1")
+    fi
+    test_stage "$1" run_pytest "${options[@]}" "${@:4}"
+}
+
+run_pytest() {
+    "${PYTEST[@]}" "$@"
+    local status=$?
+    # Status 2 means that pytest was interrupted, perhaps by a signal that did not reach this script.
+    [ "$status" -ne 2 ] || [ -z "$JOURNALS" ] || exit 130
+    # Status 5 means that the pattern selects nothing in this stage.
+    [ "$status" -eq 5 ] && [ -n "$PATTERN" ] || return "$status"
+}
+
+# Prints the summary and exits with the status of the whole run. The next run starts from the beginning.
 finish() {
-    Tests/report "$RESULTS" "$SECONDS" "${PATTERN-}" && exit 0
-    exit 1
+    Tests/report "$RESULTS" "$SECONDS" "${PATTERN-}"
+    local status=$?
+    [ -z "$JOURNALS" ] || rm -rf "$JOURNALS"
+    exit $((status != 0))
 }

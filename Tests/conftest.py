@@ -23,6 +23,7 @@ import pytest
 pytest.register_assert_rewrite("harness")
 
 from harness.context import Context, child_pids  # noqa: E402
+from harness.journal import Journal  # noqa: E402
 from harness.node import release_ports  # noqa: E402
 from harness.wire import Transport, hosts, secure_ports  # noqa: E402
 
@@ -36,6 +37,7 @@ def pytest_addoption(parser):
         help="ci: the tests marked `ci`. full: all tests not marked `long`. "
         "long: all tests, one at a time, with larger workloads.",
     )  # fmt: skip
+    parser.addoption("--journal", help="A file that records the results. The tests that it lists do not run again.")
 
 
 @pytest.hookimpl(wrapper=True)
@@ -51,9 +53,11 @@ def _on_stop_signal(handler):
         signal.signal(number, handler)
 
 
-def _interrupt(*_):
+def _interrupt(journal):
     """Makes pytest tear the fixtures down. Later signals are ignored, so that they cannot abort the teardown."""
     _on_stop_signal(lambda *_: None)
+    if journal:
+        journal.is_interrupted = True
     raise KeyboardInterrupt
 
 
@@ -65,8 +69,11 @@ def pytest_sessionfinish(session, exitstatus):
             os.kill(pid, signal.SIGTERM)
 
 
-def pytest_configure():
-    _on_stop_signal(_interrupt)
+def pytest_configure(config):
+    journal = config.option.journal and Journal(config)
+    if journal:
+        config.pluginmanager.register(journal)
+    _on_stop_signal(lambda *_: _interrupt(journal))
     # matrix-nio logs a warning for every field that it does not know.
     logging.getLogger("nio").setLevel(logging.CRITICAL)
 
