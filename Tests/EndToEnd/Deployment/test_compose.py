@@ -1,4 +1,4 @@
-"""The container image and the Compose files, as Specs/HowTo/InstallWithCompose.md uses them."""
+"""The container image and the Compose files, as Specs/Install/Containers.md uses them."""
 
 import json
 import re
@@ -239,7 +239,7 @@ def test_three_nodes_need_only_a_server_name_and_survive_failures(context, clust
 
 
 def test_documented_upgrade_stops_a_broken_release_at_the_first_node(cluster, all_images):
-    page = (REPOSITORY / "Specs/HowTo/InstallWithCompose.md").read_text()
+    page = (REPOSITORY / "Specs/Install/Containers.md").read_text()
     loop = re.search(r"for node in .*?done\n", page, re.DOTALL)[0].replace("cluster check", "cluster check --observe 2")
     settings = cluster.directory / ".env"
     common = settings.read_text() + "WARBLER_ALLOW_TESTING_SETTINGS=1\nWARBLER_TESTING__BALANCE_SECONDS=2\n"
@@ -267,7 +267,7 @@ def test_documented_upgrade_stops_a_broken_release_at_the_first_node(cluster, al
 
 def _example(heading, language):
     """Returns the first code block in a language below a heading of the guide."""
-    page = (REPOSITORY / "Specs/HowTo/InstallWithCompose.md").read_text()
+    page = (REPOSITORY / "Specs/Install/Containers.md").read_text()
     return textwrap.dedent(re.search(rf"(?s)## {heading}\n.*?```{language}\n(.*?)```", page)[1])
 
 
