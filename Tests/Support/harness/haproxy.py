@@ -8,7 +8,7 @@ from .matrix import Client, Refused
 from .prerequisites import unpacked_command
 from .wire import hosts
 
-PAGE = Path(__file__).resolve().parents[3] / "Specs" / "HowTo" / "TLSAndReverseProxy.md"
+PAGE = Path(__file__).resolve().parents[3] / "Specs" / "Install" / "Network.md"
 
 # HAProxy drops log lines when it runs with several threads.
 _BASE_CONFIG = """global
