@@ -13,7 +13,7 @@ from harness.matrix import Client
 from harness.node import free_port
 from harness.prerequisites import unpacked_command
 
-PAGE = Path(__file__).resolve().parents[3] / "Specs" / "HowTo" / "SetUpCalls.md"
+PAGE = Path(__file__).resolve().parents[3] / "Specs" / "Install" / "Clients.md"
 LIFETIME_SECONDS = 600
 PACKETS = 10
 #: The address of the echo server, which stands for the other party of a call.
