@@ -28,7 +28,7 @@ struct StoredTypeTests {
 
     /// Returns the text of a format page and of the page that describes the audit log's formats.
     private func pages(_ name: String) throws -> String {
-        try [name, "Audit"].map { try SourceTree.read("../Specs/Reference/Formats/\($0).md") }
+        try [name, "Audit"].map { try SourceTree.read("../Specs/Formats/\($0).md") }
             .joined()
     }
 

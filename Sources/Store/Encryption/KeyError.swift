@@ -2,7 +2,7 @@ package import Primitives
 
 /// An error in loading or changing keys, with a code, a message and a remedy for the administrator.
 ///
-/// The codes are listed in `Specs/Reference/Formats/Keyring.md` and are never reused.
+/// The codes are listed in `Specs/Reference/ErrorCodes.md` and are never reused.
 package struct KeyError: Error, Equatable, Sendable, CustomStringConvertible {
     package let code: ErrorCode
     package let message: String

@@ -88,7 +88,7 @@ struct RestoreRuleTests {
         "The reference page shows the level and the restore rule of every fact, and explains the rule"
     )
     func page() throws {
-        let lines = try repositoryLines("Specs/Reference/Formats/Facts.md")
+        let lines = try repositoryLines("Specs/Formats/Facts.md")
         for golden in GoldenFact.all {
             let payload = type(of: golden.fact.payload)
             let rule = name(of: golden.fact.restoreRule)
