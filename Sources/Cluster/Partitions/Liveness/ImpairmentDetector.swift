@@ -17,7 +17,10 @@ package struct ImpairmentStatus: Hashable, Sendable {
 /// Each node detects only its own impairment and announces it, so all nodes agree on the result.
 /// Link quality is measured by the gaps between reports, regardless of distance and clock skew.
 ///
-/// - SeeAlso: `Specs/Explanation/FailureDetection.md`.
+/// An impaired node transfers its leaderships and receives no new ones, but keeps its votes. Pauses
+/// of less than 100 ms and slow reads from the disk are not measured.
+///
+/// - SeeAlso: `Specs/Design/Architecture.md`, "Failure detection".
 package struct ImpairmentDetector: Sendable {
     /// The last report of a peer, and the delays of its reports.
     private struct Peer: Sendable {

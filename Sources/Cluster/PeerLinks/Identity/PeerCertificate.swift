@@ -3,7 +3,14 @@ import NIOCore
 import NIOSSL
 
 /// A self-signed certificate generated from a node identity key. TLS requires a certificate, but
-/// peers read only its public key (`Specs/Explanation/Decisions/0005-nodes-known-by-key.md`).
+/// peers read only its public key.
+///
+/// The replicated member list maps keys to nodes. A certificate authority would be a second source
+/// of membership and a valuable target, and could renew nothing during an outage. The list is
+/// checked after the TLS handshake, so that a rejected peer can receive the reason.
+///
+/// Any 32 random bytes are an Ed25519 key, and all fields have a fixed length. The key is therefore
+/// stored like other keys, and the certificate needs no X.509 library.
 package struct PeerCertificate {
     /// A validity period in X.509 time format.
     package struct Validity: Sendable {

@@ -11,8 +11,12 @@ package import RocksKeyValue
 /// The log cannot be rebuilt, and opening it for writing modifies it: RocksDB flushes the WAL files
 /// to tables up to the first corrupt byte and then deletes them, including all later data. The
 /// database is therefore opened read-only first. It is opened for writing only if every partition's
-/// log contains all acknowledged writes
-/// (`Specs/Explanation/Decisions/0004-validate-before-writing.md`).
+/// log contains all acknowledged writes.
+///
+/// RocksDB's own tools cannot replace this check. Its strict recovery modes can refuse the
+/// incomplete write of an ordinary power loss, and its repair drops whole tables and revives
+/// deleted rows. WAL checksums do not reveal a missing or truncated file. Hard links that preserve
+/// the WAL would save one replay, but a crash could interrupt their restoration.
 ///
 /// If other nodes hold the same entries, a local loss does not prevent startup. The readable data
 /// is kept, and the node fetches the rest.

@@ -2,8 +2,21 @@ package import MatrixModel
 package import Primitives
 package import Projections
 
-/// The commands that make the partitions agree again after the recovery of a region. See
-/// `Specs/Explanation/Reconciliation.md`.
+/// The commands that make the partitions agree again after the recovery of a region.
+///
+/// A restarted partition has lost its entries after the *cut*, and new entries reuse their indexes.
+/// It stays closed, so that no user can act on a lost ban or logout, until the leader of the
+/// control partition has committed these stages:
+/// 1. Push and delivery cursors move back to the cut.
+/// 2. Recovered accounts are signed out and lose their one-time keys, which the lost region may
+///    have issued. Memberships, aliases, locks and legal holds are repaired.
+/// 3. The other partitions are marked as reconciled, so that they ignore a delayed repair. Expiry
+///    pauses, because a legal hold may be lost.
+/// 4. The closed partitions open when the others have received the repaired memberships.
+///
+/// Clients' positions beyond the cut are repaired when they are used. A sync token causes an
+/// initial sync, and pagination continues at the cut. Receipts, email digests and the search index
+/// need no repair. A change that never left the region leaves no evidence, and stays lost.
 ///
 /// A plan depends only on the stored rows, so a new plan continues the work after any failure. The
 /// cost is linear in the number of memberships.

@@ -5,6 +5,11 @@ package import Primitives
 import Projections
 
 /// A command that creates a room with all its initial events atomically, in one log entry.
+///
+/// That entry alone determines whether the room exists, and its outbox messages confirm the alias
+/// and update the members' accounts. The gateway reserves the alias first, because no response
+/// could describe a room that exists although its alias was taken. A reservation expires without
+/// cleanup. If another room takes the alias before a late confirmation, the new room has no alias.
 package struct CreateRoom: CommandPayload {
     /// The number of salts to try, per partition, for a room ID that maps to this partition. One in
     /// `map.count` attempts succeeds.
