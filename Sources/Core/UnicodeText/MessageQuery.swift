@@ -3,7 +3,54 @@
 /// A message matches if it matches all terms. Unlike a ``SearchQuery``, a message query respects
 /// word boundaries, removes word endings, and can use an index.
 ///
-/// - SeeAlso: `Specs/Reference/Search.md`, which defines the rules.
+/// The following rules define a match. `Tests/Support/harness/search_oracle.py` implements them
+/// independently. A character is a code point of the folded text.
+///
+/// **Folding** applies to the query and to each field:
+/// 1. NFKC_Casefold is applied.
+/// 2. Single characters below U+20000 are replaced once, and converted to lower case. `Latin-ASCII`
+///    applies to the Latin script, dashes and quotation marks, `NFD` to Greek, Arabic and
+///    Devanagari letters, `Hant-Hans` to Han, and `Katakana-Hiragana` to katakana. Decimal digits
+///    become ASCII. ``Normalization`` lists the further characters that writers use for each other.
+/// 3. The tatweel, the nukta, and the nonspacing marks of the scripts Inherited, Cyrillic, Arabic,
+///    Hebrew and Syriac are removed. The voicing marks of kana remain.
+/// 4. Each run of white space becomes one space.
+///
+/// A **second spelling** is derived before folding. It writes ä, ö, ø, ü and å as ae, oe, oe, ue
+/// and aa, and omits each hyphen between two letters, or between a letter and a digit. A message
+/// matches if it matches either spelling of the query.
+///
+/// A **word** is a maximal run of letters or of digits (see `CharacterClass`). The text between two
+/// double quotes is a phrase. Other text is divided into **terms**:
+/// 1. A space is inserted at each of ICU's word boundaries that has two or more unspaced letters on
+///    each side.
+/// 2. The folded text is divided at spaces and around unspaced runs. A single unspaced character
+///    stays with a preceding digit.
+/// 3. Punctuation is removed from both ends. `.-/_#$` remain at the start unless they end in two
+///    dots, and `+#%_` remain at the end.
+///
+/// A term **matches** exactly if a field contains it and neither end divides a word. A term that
+/// starts like `1.2` does not match after a digit and a dot, unless it is a phrase. A phrase
+/// matches only exactly. Other terms also match in these cases:
+/// - A term that ends in three letters, or has seven or more hexadecimal digits and nothing else,
+///   matches if its last word continues.
+/// - A word or stem of five or more letters matches inside a compound, after at least three
+///   letters.
+/// - An Arabic or Hebrew word or stem matches after its `Proclitics`.
+/// - A word matches its other forms. These start with the root, which is the common prefix of the
+///   term and its Snowball stem and has three or more letters. They equal the stem or have the same
+///   stem. English forms may differ only in inflection and in -ion, -ation and -ment.
+///
+/// Unless it is the first **language**, English, German or French applies only to these messages:
+/// - The message contains a common word of that language.
+/// - The message contains no common word of the first language, and the query is not ASCII.
+/// - The message contains no common word of the first language, the root has five or more letters,
+///   and the first language's stemmer leaves the term unchanged.
+///
+/// A term earns 3 points for an exact match, 1 inside a compound, and otherwise 2. The **rank** is
+/// the mean of the points plus `1 / (1 + n)`, where `n` is the number of characters in the fields.
+///
+/// - SeeAlso: `Specs/Reference/MatrixBehaviour.md`, "Matching rules".
 package struct MessageQuery: Sendable {
     /// The number of code points at the start of each field that can be highlighted.
     package static let highlightedMax = 4_096

@@ -1,6 +1,7 @@
-"""An independent brute-force search, based only on Specs/Reference/Search.md and the Matrix specification.
+"""An independent brute-force search, based only on the documented rules and the Matrix specification.
 
-It has no index and no tokens. It shares only ICU's transliterators and word boundaries with the server.
+The rules are in Specs/Reference/MatrixBehaviour.md and in the comments of `MessageQuery` and `Normalization`.
+The search has no index and no tokens. It shares only ICU's transliterators and word boundaries with the server.
 """
 
 import ctypes

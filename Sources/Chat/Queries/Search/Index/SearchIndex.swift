@@ -8,6 +8,14 @@ import UnicodeText
 
 /// The open store of a node's search index, which is a cache that can be discarded at any time.
 ///
+/// A conventional full-text index would allow the reconstruction of text whose key was destroyed.
+/// This index has one Bloom filter of keyed tokens for each block of a room's events, and only lets
+/// a scan skip blocks. It is neither replicated nor backed up.
+///
+/// With the root key, an attacker learns the senders, the times and the approximate number of
+/// tokens of each block, even after an erasure. The former version of a block that was rebuilt
+/// after a redaction or an expiry stays in the files until the next daily compaction.
+///
 /// - SeeAlso: `Specs/Reference/Formats/SearchIndex.md`.
 package final class SearchIndex: Sendable {
     /// An error of the index's own store, as opposed to the state store. The index must be

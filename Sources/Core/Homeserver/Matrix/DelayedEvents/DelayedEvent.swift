@@ -5,7 +5,14 @@ package import Primitives
 /// An event that the server sends for a user after a delay, unless the user restarts or cancels the
 /// delay first. It is stored only in encrypted form.
 ///
-/// - SeeAlso: MSC4140, and `Specs/Explanation/DelayedEvents.md`.
+/// The row is in the partition of the sender's account, and needs both the room key and the user
+/// key. One log entry deletes the row and queues the ciphertext for the room, so the event is sent
+/// once. A redaction does not remove the copy in that log, which stays until truncation.
+///
+/// Restarts of a delay of up to 60 seconds are not logged, because each participant of a call sends
+/// 720 of them in an hour.
+///
+/// - SeeAlso: MSC4140, and `Specs/Reference/MatrixBehaviour.md`, "Delayed events".
 package struct DelayedEvent: Versioned {
     /// The longest delay, which is 24 hours.
     package static let delayMillisecondsMax = millisecondsPerDay

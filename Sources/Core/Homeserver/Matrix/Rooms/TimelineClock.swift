@@ -3,7 +3,14 @@ package import Projections
 
 /// The server's own times for an event, which a sender cannot choose.
 ///
-/// - SeeAlso: `Specs/Explanation/EventTimes.md`.
+/// `receivedAt` orders the room list of sliding sync, and dates push notifications, email digests
+/// and legal holds. `timelineTime` merges rooms in `/search` and `/notifications`, and locates sync
+/// tokens. Display, retention and jumps to a date use the event's timestamp instead.
+///
+/// A message that was not backdated expires by the later of `timelineTime` and `logTime`, unless
+/// that time is more than one lifetime ahead. A clock that was ahead therefore delays expiry by at
+/// most two lifetimes. Clocks that are behind without a correcting majority can cause an early
+/// expiry, by at most the time since the partition's last correct entry.
 package struct Arrival: Hashable, Sendable {
     /// The time on the leader's clock when it accepted the event.
     package var receivedAt: WallTime
