@@ -28,8 +28,8 @@ _SLOW_DISK_UNIT = "[Service]\nEnvironment=LD_PRELOAD=/opt/slow-disk.so DISK_DELA
 
 
 def documented(page, language):
-    """Returns the code blocks of a how-to page that have the given language."""
-    return re.findall(rf"```{language}\n(.*?)```", (REPOSITORY / f"Specs/HowTo/{page}.md").read_text(), re.DOTALL)
+    """Returns the code blocks of a page that have the given language."""
+    return re.findall(rf"```{language}\n(.*?)```", (REPOSITORY / f"Specs/{page}.md").read_text(), re.DOTALL)
 
 
 def _swift_runtime():
@@ -138,7 +138,7 @@ class Premises:
         os.environ["SSL_CERT_FILE"] = str(self.certificate.chain)
         hosts[HTTPS], secure_ports[HTTPS] = OFFICE, (Transport.TLS, HTTPS)
 
-        policy, lifecycle = documented("ProtectBackups", "json")
+        policy, lifecycle = documented("Recover/BackUp", "json")
         self.backups = Storage(context, "offsite", 9443, policy)
         self.backups.mc("ilm", "rule", "import", "minio/backups", input=lifecycle)
         self.backups.mc("retention", "set", "--default", "compliance", "21d", "minio/backups")
@@ -148,8 +148,8 @@ class Premises:
 
         pem = context.scratch / "proxy.pem"
         pem.write_text(self.certificate.chain.read_text() + self.certificate.key.read_text())
-        (request_filter,) = documented("FilterMinIORequests", "haproxy")
-        (balancer,) = documented("TLSAndReverseProxy", "haproxy")
+        (request_filter,) = documented("Recover/BackUp", "haproxy")
+        (balancer,) = documented("Install/Network", "haproxy")
         sections = f"""{request_filter.replace(":9000", f":{self.backups.minio.port}")}
             listen media
                 bind :{self.media.port} ssl crt {pem}
