@@ -1,4 +1,4 @@
-"""Tests of Specs/HowTo/ProtectBackups.md against an attacker who has everything that a node holds."""
+"""Tests of Specs/Recover/BackUp.md and Restore.md against an attacker who has everything that a node holds."""
 
 import io
 import json
@@ -38,8 +38,8 @@ from harness.rclone import wait_for_port
 from harness.remotes import PASSWORD, create_remote, start_minio
 from harness.wire import Transport
 
-HOW_TO = Path(__file__).resolve().parents[3] / "Specs/HowTo"
-PAGE = (HOW_TO / "ProtectBackups.md").read_text()
+RECOVER = Path(__file__).resolve().parents[3] / "Specs/Recover"
+PAGE = (RECOVER / "BackUp.md").read_text() + (RECOVER / "Restore.md").read_text()
 
 
 def _follow(remote, *starts):
@@ -61,7 +61,7 @@ def _restrict(remote):
 
 def _filter_requests(remote):
     """Puts the documented HAProxy between MinIO and the nodes."""
-    (section,) = re.findall(r"```haproxy\n(.*?)```", (HOW_TO / "FilterMinIORequests.md").read_text(), re.DOTALL)
+    (section,) = re.findall(r"```haproxy\n(.*?)```", PAGE, re.DOTALL)
     remote.proxy.server_port = port = free_port()
     section = re.sub("bind .*", f"bind 127.0.0.1:{port}", section.replace(":9000", f":{remote.port}"))
     proxy = remote.context.cleanup.enter_context(HAProxy(remote.context.scratch, section))
