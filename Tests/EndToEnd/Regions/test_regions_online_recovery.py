@@ -142,7 +142,7 @@ class Load:
 )
 def test_region_is_recovered_under_load_and_rebuilt_by_following_the_page(context, nodes, goal, lost, surviving):
     cluster = RegionalCluster(context, nodes, 200, SETTINGS)
-    page = HowTo("RecoverFromRegionLoss", {"REGION": lost})
+    page = HowTo("Recover/Failures", "Recover from region loss", {"REGION": lost})
     survivor, doomed = cluster.nodes[f"{surviving}1"], cluster.nodes[f"{lost}1"]
     # An account and a room from before the policy are in shared partitions.
     ben = Client.register(survivor.port, "ben")

@@ -152,7 +152,8 @@ def test_lost_region_is_recovered_offline_by_following_the_how_to_page(context, 
     server = TwoRegions(context)
     cluster = server.cluster
     chosen, *others = cluster.in_region(surviving)
-    page = HowTo("RecoverRegionOffline", {"TARGET": server.target, "warbler-recovery.txt": server.key, "REGION": surviving})
+    placeholders = {"TARGET": server.target, "warbler-recovery.txt": server.key, "REGION": surviving}
+    page = HowTo("Recover/Failures", "Recover a region offline", placeholders)
     mei = Client.register(cluster.nodes["us1"].port, "mei", PASSWORD)
     browser = _account_page(chosen, "mei")
     app_password = create_app_password(browser)

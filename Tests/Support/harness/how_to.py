@@ -6,12 +6,16 @@ from pathlib import Path
 
 
 class HowTo:
-    """The commands of a how-to page, which a test must take in order."""
+    """The commands of one section of a page, which a test must take in order."""
 
-    def __init__(self, name, placeholders):
-        path = Path(__file__).parents[3] / f"Specs/HowTo/{name}.md"
-        blocks = re.findall(r"```sh\n\s*(.*?)\n\s*```(?:\s*```text\n(.*?)```)?", path.read_text(), re.DOTALL)
-        self.steps = list(blocks)
+    def __init__(self, page, heading, placeholders):
+        text = (Path(__file__).parents[3] / f"Specs/{page}.md").read_text()
+        (section,) = re.findall(rf"^## {re.escape(heading)}\n(.*?)(?=^## |\Z)", text, re.DOTALL | re.MULTILINE)
+        self.steps = []
+        for block, output in re.findall(r"```sh\n\s*(.*?)\n\s*```(?:\s*```text\n(.*?)```)?", section, re.DOTALL):
+            # The output that follows a block belongs to its last command.
+            *earlier, last = map(str.strip, block.splitlines())
+            self.steps += [(command, "") for command in earlier] + [(last, output)]
         self.placeholders = placeholders
 
     def take(self, beginning):

@@ -31,7 +31,7 @@ struct RecoveryTracker: Sendable {
 /// Takes this node's steps in the recovery of a region. Each step follows from the row in the
 /// control partition, so no node coordinates and a crash only causes a delay.
 ///
-/// - SeeAlso: `Specs/Explanation/RegionRecovery.md`.
+/// - SeeAlso: `RegionRecoveryRow`, which describes the protocol.
 extension ReplicaScheduler {
     /// The interval between a node's attempts to advance a recovery (0.5 s).
     private static var recoveryTicks: UInt64 { 5 }

@@ -61,7 +61,25 @@ package struct SurvivingGroup: Hashable, Sendable {
 
 /// The state of the latest online recovery of a region, in the control partition.
 ///
-/// - SeeAlso: `Specs/Explanation/RegionRecovery.md`.
+/// The survivors restart the region's Raft groups from their learner copies. The control, key and
+/// audit partitions must keep their quorums, and are never restarted.
+///
+/// 1. One log entry removes the region's nodes. Each survivor stores that it rejects them, and only
+///    then reports its logs, so a region that was merely cut off can change no surviving log. Every
+///    survivor must report, because an absent one could have entries that clients have read.
+/// 2. A group whose most advanced log names no surviving majority elects that log unanimously. The
+///    leader commits its whole log, and appends a *restart entry* that names three voters.
+/// 3. The cluster reconciles the restarted partitions with the others.
+///
+/// The lost region may have committed further entries. For that reason:
+/// - The restart entry records the highest index that a survivor knew to be committed, because
+///   clients can hold later indexes in sync tokens.
+/// - The partition discards its spare keys, and rejects blocks of keys from before the fence.
+/// - New outbox messages have higher sequence numbers, and other partitions repeat their outboxes.
+/// - New entries are later than the clocks and the closed timestamps of all survivors.
+///
+/// The recovery starts over with the next number if a survivor is removed or loses a replica, or if
+/// a second region is recovered. Entries that only the removed survivor had are then lost too.
 package struct RegionRecoveryRow: Row {
     /// The steps of a recovery, in order.
     package enum Phase: UInt8, Sendable, Comparable {
