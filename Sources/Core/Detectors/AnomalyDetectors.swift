@@ -5,7 +5,22 @@ package import Primitives
 /// The anomaly detectors of one node. They receive the activity of all nodes, and return the
 /// attacks that it reveals. All tables have a fixed capacity.
 ///
-/// `Specs/Explanation/AnomalyDetection.md` describes the rules and their thresholds.
+/// Each node sends a summary of its clients' activity to all nodes once per second, and applies
+/// throttles by itself. The leader of the control partition signs out or locks the account, and
+/// stores the detection. A restart clears the counts, but not the baselines or the detections.
+///
+/// `LoginDetector`, `SessionDetector` and `UserProfile` contain the rules and their thresholds. A
+/// *network* is one IPv4 address or one IPv6 /48. A failed login is a wrong password, a wrong
+/// second factor, or an attempt that a rate limit refused. The thresholds were tuned on the
+/// synthetic users of `warbler-sim --detection`, seeds 1 to 5, so measure with other seeds.
+///
+/// The detectors have these blind spots:
+/// - An attacker can raise a baseline over several days.
+/// - An incremental sync of up to 16 KiB and the messages that a bridge sends with its `as_token`
+///   are not counted. Other syncs count in full, so a large first sync can cause a detection.
+/// - Guesses at an LDAP user without an account are counted for each spelling of the name.
+/// - An attacker who keeps using a throttle's allowance blocks other users' first login from that
+///   network.
 package struct AnomalyDetectors: Sendable {
     /// The parameters of the detectors. Production changes only `usesBaselines`.
     package struct Settings: Sendable {
