@@ -7,6 +7,16 @@ package import Queries
 
 /// The subscriber that pushes transactions to application services.
 ///
+/// A service receives an event if it changes the membership of a user in the service's namespaces,
+/// if such a user was joined at the time, or if the room's ID or a non-exclusive alias matches. An
+/// exclusive alias gives no access, so that a room can remove a bridge.
+///
+/// Each of the flags `org.matrix.msc3202`, `receive_ephemeral` and
+/// `de.sorunome.msc2409.push_ephemeral` adds to-device messages, device lists and key counts
+/// (MSC3202, MSC4203), because mautrix-python never writes the first flag. These fields cover only
+/// the sender and the users of exclusive namespaces, and `device_lists.left` is always empty. An
+/// encrypted event waits for its sender's earlier to-device messages, which can contain its key.
+///
 /// - SeeAlso: <https://spec.matrix.org/v1.15/application-service-api/#pushing-events>
 package struct AppServiceSubscriber: Subscriber {
     package let order = DeliveryOrder.sequential(eventsPerTransaction: 100)

@@ -12,6 +12,11 @@ package import Primitives
 ///
 /// A sender whose events keep failing in this way is *isolated*: the events of other senders pass
 /// that sender's events, which wait in backlogs of constant size.
+///
+/// Status 429 and `Retry-After` make all rooms wait, and never set an event aside. A batch is first
+/// repeated under its own ID, so that a lost response causes no duplicates, and is then split into
+/// transactions with the suffix `-INDEX`. Events that are set aside enter a replicated dead-letter
+/// queue, which stores only their locations and drops no entry.
 package struct DeliveryQueue: Sendable {
     package typealias Pending = DeliveryCursor.PendingTransaction
 
