@@ -3,7 +3,9 @@ import Primitives
 
 /// A message in Slack's format, from a webhook or an export, and its conversion to a Matrix message.
 ///
-/// The server fetches no URL that a payload contains.
+/// The server fetches no URL that a payload contains. An attachment's `fallback` appears only if
+/// its quotation would be empty. A `markdown` block is read as mrkdwn if it contains an image or
+/// `]:`, which CommonMark can hide.
 ///
 /// - SeeAlso: <https://docs.slack.dev/messaging/sending-messages-using-incoming-webhooks>
 package struct SlackMessage {

@@ -8,6 +8,10 @@ import Primitives
 ///
 /// Scripts build their JSON by hand and seldom check the response, so Slack and Mattermost accept
 /// much that is not JSON. The reader repairs such a body in one pass, and then parses it strictly.
+///
+/// It accepts multipart and unencoded forms; Latin-1, Windows-1252, damaged UTF-8 and UTF-16 with a
+/// byte order mark; single quotes, raw line breaks and unknown escapes; unquoted and repeated keys;
+/// trailing commas; and Python's `True`, `False` and `None`.
 package struct WebhookPayload {
     static let bytesMax = 256 << 10
 
