@@ -16,6 +16,11 @@ import Queries
 /// The leader of the control partition sends first. The leaders of other partitions take overdue
 /// messages, because that node may lack email settings or a route to the SMTP server. A node that
 /// leads nothing, such as a warm standby, sends nothing.
+///
+/// If a node fails between the claim and the outcome of an attempt, the message can arrive twice,
+/// with the same `Message-ID`. The order is: password resets, address verifications, security
+/// notices, invitations and digests. Security notices have no rate limit in the queue, because an
+/// intruder could use it to suppress a warning.
 package final class EmailSender: Sendable {
     private struct State {
         var schedule: EmailSchedule
