@@ -10,6 +10,14 @@ import Primitives
 import Queries
 
 /// A verifier of service tokens. See `Specs/Explanation/ServiceTokens.md`.
+///
+/// Each request is checked against the latest committed state, so a revocation applies at once on
+/// all nodes. The server stores only a MAC of each token. A restore or a quorum loss recovery ends
+/// all tokens, because both can lose a revocation.
+///
+/// Two rules keep a token from gaining its creator's higher role through another account. A link
+/// that the token created works only while the token does. A token with a lower role also becomes a
+/// provisioner of the account, which limits the roles that OIDC and LDAP groups can assign.
 package struct ServiceTokenVerifier: Sendable {
     private static let scimWarningMilliseconds = 14 * millisecondsPerDay
 
