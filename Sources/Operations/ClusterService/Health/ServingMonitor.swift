@@ -15,6 +15,14 @@ import Projections
 /// The monitor uses no result of a client request, so clients cannot influence it. It waits for
 /// neither the scheduler nor the disk.
 ///
+/// If all nodes have the same problem, they stay ready, because removing them all would also
+/// prevent the reads that still work. Only a peer in the same region counts, because each region
+/// can have its own load balancer.
+///
+/// The probe repeats the step that precedes each authenticated request, so it also finds faults
+/// that have no check of their own. It writes nothing, and does not test the network to the load
+/// balancer.
+///
 /// - SeeAlso: `Specs/Explanation/Readiness.md`.
 package struct ServingMonitor: Sendable {
     /// The age of a replica at which the probe asks the leader, as the check of a session does.

@@ -3,6 +3,14 @@ package import MatrixModel
 
 /// The comparison of a CycloneDX software bill of materials (SBOM) with OSV advisories.
 ///
+/// An advisory names a component by a package URL of the type `swift` or `github`, by a name in the
+/// ecosystem `SwiftURL` or `GIT`, or by the repository of a range. Warbler itself is
+/// `pkg:generic/warbler`. A finding is a warning if the severity is low, moderate or medium, and
+/// otherwise critical.
+///
+/// The check evaluates `versions` and ranges of the types `SEMVER` and `ECOSYSTEM`. It skips a
+/// range of Git commits, and a range for BoringSSL or XKCP, whose versions are commits.
+///
 /// - SeeAlso: `Specs/HowTo/CheckAdvisories.md`.
 package struct AdvisoryCheck {
     /// A document that has the wrong structure.
