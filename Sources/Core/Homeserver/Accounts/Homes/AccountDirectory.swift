@@ -6,6 +6,14 @@ package import Projections
 ///
 /// The directory can lack a very recent account, and then returns the name's hash partition. It
 /// contains every account whose rows are readable on the node.
+///
+/// If the hash partition receives a command for a regional account, its leader rejects the command
+/// and names the home, to which the node then submits it. A read finds the home behind its read
+/// barrier. The hash partition forwards messages from rooms.
+///
+/// While a region is unreachable, lists show the last known state of its accounts. Invitations and
+/// bans reach these accounts later. Queued emails, LDAP imports and the deletion of unreferenced
+/// files wait, and an unreachable owner does not count as a remaining owner.
 package struct AccountDirectory: Sendable {
     /// The thread-safe storage of a directory.
     package protocol Storage: AnyObject, Sendable {
