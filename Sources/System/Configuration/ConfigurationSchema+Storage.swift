@@ -107,7 +107,7 @@ extension ConfigurationSchema {
     static let media = Section(
         name: "media",
         documentation:
-            "Uploaded files (the Matrix content repository). Every node stores every file.",
+            "Uploaded files (the Matrix content repository). Nodes or a media store keep them.",
         settings: [
             .bytes(
                 "media.max_upload_bytes",

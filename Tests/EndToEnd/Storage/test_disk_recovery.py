@@ -1,4 +1,4 @@
-"""Follows Specs/HowTo/FreeDiskSpace.md in a cluster whose disks are all below the critical reserve."""
+"""Follows Specs/Operate/Disk.md in a cluster whose disks are all below the critical reserve."""
 
 import base64
 import os
@@ -21,7 +21,7 @@ from harness.raft_snapshots import TURN_WAIT_SECONDS, await_snapshots
 from harness.remote_cli import PASSWORD, RemoteUser
 from harness.retention import RETENTION_SETTINGS, message_bodies
 
-PAGE = Path(__file__).resolve().parents[3] / "Specs/HowTo/FreeDiskSpace.md"
+PAGE = Path(__file__).resolve().parents[3] / "Specs/Operate/Disk.md"
 SETTINGS = {**RETENTION_SETTINGS, "storage": {"reserve_low_bytes": 96 << 20, "reserve_critical_bytes": 72 << 20}}
 #: Below the critical reserve. A node must cancel a compaction that needs more temporary space.
 FREE_BYTES = 62 << 20
