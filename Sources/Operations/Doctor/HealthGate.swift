@@ -2,6 +2,13 @@ package import AdminProtocol
 
 /// The verdict of `warbler cluster check`: a pure function of a series of samples of one node.
 ///
+/// The node must be ready, have caught up, answer its own probe requests and lead a partition,
+/// unless it is not expected to lead. The probes have no access token. Without client traffic, the
+/// check therefore cannot detect a defect that affects only signed-in users.
+///
+/// Status 503 does not count as an error on the routes for sync, login, registration and token
+/// refresh, because one client can cause it there on a healthy node.
+///
 /// - SeeAlso: `Specs/Reference/HealthGate.md`.
 package struct HealthGate: Sendable {
     /// The result of asking the node for a sample.
