@@ -32,20 +32,26 @@ struct GuideCitationTests {
         }
     }
 
-    @Test("Every cited guide and section exists")
+    /// `warbler guide` would search for any other name, but its result changes with the manual.
+    @Test("Every citation names exactly one installed page, and a section that exists")
     func citedGuidesExist() throws {
         let citations = try SourceTree.words(
-            #"(?:warbler guide |guide: "|guideURL\(")([A-Z][\w/#-]*)"#,
+            #"(?:warbler[\s\\]+guide[\s\\]+|guide: "|guideURL\(")([A-Z][\w/#-]*)"#,
             in: files.filter { try SourceTree.read($0).containsBytes(of: "guide") }
         )
         #expect(citations.count > 50)
+        // The formats are not installed, and a translation has the name of its English page.
+        let installed = SourceTree.textFiles(under: "../Specs").filter { file in
+            !file.contains("/Formats/") && !file.contains("/zh-CN/")
+        }
         for citation in citations {
             let parts = citation.split(separator: "#").map(String.init)
-            let pages = [".", "HowTo", "Reference", "Explanation", "Tutorials"].compactMap {
-                try? SourceTree.read("../Specs/\($0)/\(parts[0]).md")
+            let pages = installed.filter {
+                $0.lowercased().hasSuffix("/\(parts[0].lowercased()).md")
             }
-            try #require(pages.count == 1, "\(citation) must name exactly one page")
-            let anchors = pages[0].lines.filter { $0.hasPrefix("#") }.map { heading in
+            #expect(pages.count == 1, "\(citation) must name exactly one page")
+            guard let page = try pages.first.map(SourceTree.read) else { continue }
+            let anchors = page.lines.filter { $0.hasPrefix("#") }.map { heading in
                 heading.lowercased().filter { $0.isLetter || $0.isNumber || " _-".contains($0) }
                     .dropFirst().replacingOccurrences(of: " ", with: "-")
             }

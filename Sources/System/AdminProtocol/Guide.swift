@@ -1,19 +1,22 @@
 import Glibc
 import Platform
 
-/// A page of the documentation that is installed with the programs.
+/// A page of the manual that is installed with the programs.
 ///
-/// A message cites a page as a command, such as `warbler guide BackUp`. The CLI prints the page,
-/// and the console turns the citation into a link.
+/// A message cites a page or a section as a command, such as `warbler guide BackUp`. The CLI prints
+/// the text, and the console turns the citation into a link. `GuideLookup` finds the text.
 package struct Guide: Sendable {
-    /// The folders in which a name is looked up, in this order.
-    private static let folders = ["", "HowTo/", "Reference/", "Explanation/", "Tutorials/"]
+    /// The folder of the checkout's manual that only contributors need. It is not installed.
+    package static let formatsFolder = "Formats"
     private static let bytesMax = 1 << 20
 
-    /// The folder of the page, which is empty or ends with a slash. Links are relative to it.
-    package let folder: String
+    /// The path of the page without its extension, such as `Recover/BackUp`.
+    package let path: String
     /// The text of the page.
     package let markdown: String
+
+    /// The folder of the page, which is empty or ends with a slash. Links are relative to it.
+    package var folder: String { String(path.dropLast(Files.name(of: path).count)) }
 
     /// Returns where the guides are installed for the programs in a `bin` directory.
     ///
@@ -38,29 +41,23 @@ package struct Guide: Sendable {
         return "/" + (path[..<build] + ["Specs"]).joined(separator: "/")
     }()
 
-    /// Reads a page.
-    ///
-    /// - Parameter name: A name such as `BackUp`, or a path such as `HowTo/BackUp.md`. It may come
-    ///   from a client, and cannot select a file outside `directory`.
-    /// - Throws: `M_NOT_FOUND` if the page cannot be read.
-    package init(named name: String, in directory: String = Guide.directory) throws(AdminFailure) {
-        let page = Self.normalized(name)
-        let isValid =
-            page.utf8.count <= 200
-            && page.allSatisfy { $0.isASCII && ($0.isLetter || $0.isNumber || "/-".contains($0)) }
-        for path in Self.folders.map({ $0 + page }) where isValid {
-            if let bytes = try? Files.read("\(directory)/\(path).md", limit: Self.bytesMax) {
-                folder = String(path.dropLast(Files.name(of: path).count))
-                markdown = String(decoding: bytes, as: UTF8.self)
-                return
-            }
+    /// Returns the paths of all pages: those at the top, the chapters, and then the translations.
+    static func paths(in directory: String) -> [String] {
+        func names(in folder: String) -> [String] {
+            ((try? fileNames(in: "\(directory)/\(folder)")) ?? []).map { folder + $0 }
         }
-        throw AdminFailure(
-            code: "M_NOT_FOUND",
-            message: Files.exists(directory + "/README.md")
-                ? "No guide has this name. `warbler guide README` lists all guides."
-                : "The guides are missing from \(directory). Install Warbler again."
-        )
+        let top = names(in: "")
+        let chapters = top.filter { $0 != formatsFolder }.flatMap { names(in: $0 + "/") }
+        return (top + chapters).filter { $0.hasSuffix(".md") }.map(normalized)
+    }
+
+    /// Reads one of the pages that `paths` lists, or returns nil if the page is unreadable.
+    init?(path: String, in directory: String) {
+        guard let bytes = try? Files.read("\(directory)/\(path).md", limit: Self.bytesMax) else {
+            return nil
+        }
+        self.path = path
+        markdown = String(decoding: bytes, as: UTF8.self)
     }
 
     /// Returns a path without `..` components and without the extension `.md`.
@@ -84,18 +81,38 @@ package struct Guide: Sendable {
         return String(kept.map { $0 == " " ? "-" : $0 })
     }
 
-    /// Returns a section with its subsections, or nil if no heading has the anchor.
-    package func section(_ anchor: String) -> String? {
-        var (lines, level, isCode) = ([Substring](), Int?.none, false)
-        for line in markdown.split(separator: "\n", omittingEmptySubsequences: false) {
-            if line.hasPrefix("```") { isCode.toggle() }
-            let depth = line.prefix { $0 == "#" }.count
-            if depth > 0, !isCode {
-                if let level, depth <= level { break }
-                if Self.anchor(of: String(line.dropFirst(depth + 1))) == anchor { level = depth }
-            }
-            if level != nil { lines.append(line) }
+    /// A heading and the text that follows it.
+    struct Section {
+        let heading: String
+        /// The level of the heading, which is 1 for the title of the page.
+        let level: Int
+        /// The text from the heading to the next heading of any level.
+        let text: Substring
+        /// The same text with all subsections.
+        let fullText: Substring
+    }
+
+    /// The sections in the order of the page.
+    var sections: [Section] {
+        var headings: [(line: Substring, level: Int)] = []
+        var isCode = false
+        for bytes in markdown.utf8.split(separator: UInt8(ascii: "\n")) {
+            if bytes.starts(with: "```".utf8) { isCode.toggle() }
+            let level = bytes.prefix { $0 == UInt8(ascii: "#") }.count
+            if level > 0, !isCode { headings.append((Substring(bytes), level)) }
         }
-        return level == nil ? nil : lines.joined(separator: "\n")
+        return headings.indices.map { index in
+            let (line, level) = headings[index]
+            func text(before next: Substring?) -> Substring {
+                markdown[line.startIndex..<(next?.startIndex ?? markdown.endIndex)]
+            }
+            let later = headings[(index + 1)...]
+            return Section(
+                heading: String(line.dropFirst(level + 1)),
+                level: level,
+                text: text(before: later.first?.line),
+                fullText: text(before: later.first { $0.level <= level }?.line)
+            )
+        }
     }
 }

@@ -14,6 +14,8 @@ from harness.node import binary
 from harness.wire import Connection
 
 GUIDES = ROOT / "Specs"
+#: A page outside the manual, and a page that is not installed.
+HIDDEN = (ROOT / "Tests/Benchmarks/README.md", GUIDES / "Formats/Keyspace.md")
 
 
 @pytest.fixture(scope="module")
@@ -25,19 +27,38 @@ def _guide(*arguments):
     return subprocess.run([binary("warbler"), "guide", *arguments], capture_output=True, text=True, cwd="/")
 
 
+def _title(page):
+    return page.read_text().partition("\n")[0].removeprefix("# ")
+
+
 @pytest.mark.ci
 def test_cli_prints_the_index_a_guide_and_a_section_without_a_node():
     assert _guide().stdout.strip() == (GUIDES / "README.md").read_text().strip()
-    assert _guide("BackUp").stdout.strip() == (GUIDES / "HowTo/BackUp.md").read_text().strip()
+    assert _guide("BackUp").stdout.strip() == (GUIDES / "Recover/BackUp.md").read_text().strip()
     assert re.findall(r"(?m)^#.*", _guide("Runbook#warblernodedown").stdout) == ["### WarblerNodeDown"]
-    refused = _guide("../Tests/Benchmarks/README")
+    for name in ("../Tests/Benchmarks/README", "Formats/Keyspace"):
+        assert not _guide(name).stdout.startswith(tuple(f"# {_title(page)}\n" for page in HIDDEN))
+    refused = _guide("xylophone")
     assert refused.returncode == 1 and "lists all guides" in refused.stderr
+
+
+@pytest.mark.ci
+def test_cli_searches_for_words_and_for_the_name_of_a_page_that_no_longer_exists():
+    found = _guide("replace", "failed", "node").stdout
+    assert found.startswith("## Replace a failed node\n")
+    assert _guide("ReplaceFailedNode").stdout == found
+    assert "This text is from `warbler guide Operate/Nodes#replace-a-failed-node`." in found
+    others = re.findall(r"(?m)^  warbler guide (\S+)$", found.partition("Other matches:")[2])
+    assert len(others) == 4
+    for reference in others:
+        exact = _guide(reference)
+        assert exact.stdout.startswith("#") and "This text is from" not in exact.stdout, reference
 
 
 @pytest.mark.timeout(300)
 def test_every_guide_has_complete_tables_and_working_links(console):
     session, targets, links = console.sign_in("support"), set(), set()
-    for file in GUIDES.rglob("*.md"):
+    for file in set(GUIDES.rglob("*.md")) - set(GUIDES.glob("Formats/*")):
         path = f"help?guide={file.relative_to(GUIDES).with_suffix('')}"
         page, address = session.get(path), f"/console/{path}"
         assert page.status == 200, path
@@ -55,24 +76,38 @@ def test_every_guide_has_complete_tables_and_working_links(console):
 
 def test_help_needs_a_session_and_reads_no_other_file(console):
     session = console.sign_in("moderator")
-    outside = ROOT / "Tests/Benchmarks/README.md"
-    for name in ("../Tests/Benchmarks/README", outside, f"{'../' * 12}{outside}", "Images/Console.png\0", "HowTo", "x" * 999):
-        assert session.get(f"help?guide={quote(str(name))}").status == 404, name
+    relative = ("../Tests/Benchmarks/README", f"{'../' * 12}{HIDDEN[0]}", "Formats/Keyspace", "Images/Console.png\0")
+    for name in (*relative, *HIDDEN):
+        page = session.get(f"help?guide={quote(str(name))}")
+        assert page.status in (200, 404) and "IHDR" not in page.html, name
+        assert not any(f">{_title(file)}</h1>" in page.html for file in HIDDEN), name
+    for name in ("xylophone", "backup " * 30):
+        assert session.get(f"help?guide={quote(name)}").status == 404, name
     session.cookies.clear()
     assert session.get("help").asks_for_login
+
+
+def test_help_searches_like_the_cli_and_escapes_the_words(console):
+    session = console.sign_in("support")
+    assert 'name="guide"' in session.get("help").html
+    for words in ("ReplaceFailedNode", 'replace failed node "><b>'):
+        page = session.get(f"help?guide={quote(words)}")
+        assert '<h2 id="section-replace-a-failed-node">' in page.html and '"><b>' not in page.html
+        assert "/console/help?guide=Operate/Nodes#section-replace-a-failed-node" in map(unquote, page.links)
 
 
 @pytest.mark.timeout(180)
 def test_pages_findings_and_alerts_link_to_guides_that_fit_the_screen(console):
     owner = console.sign_in("owner")
-    assert "/console/help?guide=ManageUsers" in owner.get("users").links
-    assert {"/console/help?guide=BackUp", "/console/help?guide=RunDoctor"} <= set(owner.get("overview").links)
+    assert "/console/help?guide=Users" in {link.partition("#")[0] for link in owner.get("users").links}
+    overview = {link.partition("#")[0] for link in owner.get("overview").links}
+    assert {"/console/help?guide=BackUp", "/console/help?guide=Checks"} <= overview
     console.node.cli("alert", "test")
     runbook = "/console/help?guide=Runbook#section-index"
     eventually(lambda: runbook in owner.get("alerts", node=console.node).links, "the alert links to the runbook")
     for width in (1280, 375):
         window = console.window(owner, width=width)
-        for path in ("alerts", "help", "help?guide=BackUp&lang=de", "help?guide=Runbook&lang=zh"):
+        for path in ("alerts", "help", "help?guide=BackUp&lang=de", "help?guide=quorum", "help?guide=Runbook&lang=zh"):
             window.open(f"{CONSOLE}/{path}")
             console.look(window, re.sub(r"\W", "-", f"{path}-{width}"))
 

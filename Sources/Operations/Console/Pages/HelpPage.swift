@@ -5,21 +5,24 @@ import Localization
 import WebUI
 
 extension ConsolePage {
-    /// The installed documentation. The parameter `guide` selects a page other than the index.
+    /// The installed manual. The parameter `guide` is a name or words, as for `warbler guide`.
     static let help = ConsolePage(
         "help",
         Text("Help"),
-        guide: "UseConsole",
+        guide: "Administer",
         icon: .help,
         isAllowed: { _ in true },
         render: { c in
-            let view = GuideView(c: c, guide: try Guide(named: c["guide"] ?? "README"))
+            let view = GuideView(c: c, found: try GuideLookup(c["guide"] ?? "README"))
             let back: HTML =
                 c["guide"] == nil
                 ? "" : "<a class=\"back\" href=\"\(c.url("help"))\">\(c.t("All guides"))</a>"
-            let language = view.guide.folder == "zh-CN/" ? "zh" : "en"
+            let language = view.found.guide.folder == "zh-CN/" ? "zh" : "en"
+            let isSearch = !view.found.matches.isEmpty
+            let search: HTML = isSearch || c["guide"] == nil ? view.searchForm : ""
             return """
-                \(back)\(language == "en" ? c.englishOnlyHint : "")
+                \(back)\(isSearch ? c.header(c.t("Search results")) : "")\(search)\(view.matches)
+                \(language == "en" ? c.englishOnlyHint : "")
                 <article class="card guide" lang="\(language)">\(view.html)</article>
                 """
         }
@@ -44,11 +47,27 @@ private struct GuideView {
     private static let escapedBar = "\u{E000}"
 
     let c: ConsoleContext
-    let guide: Guide
+    let found: GuideLookup
+
+    var searchForm: HTML {
+        let label = c.t("Search the guides")
+        return c.filterForm([
+            c.textField("guide", label, type: "search", lengthMax: GuideLookup.queryBytesMax)
+        ])
+    }
+
+    /// The links to the results of a search. It is empty if the name was exact.
+    var matches: HTML {
+        let items = found.matches.map { match -> HTML in
+            let page = Guide.split(match.reference).name
+            return "<li>\(c.link(match.title, c.guideURL(match.reference))) (\(page))</li>"
+        }
+        return items.isEmpty ? "" : "<ol lang=\"en\">\(HTML(joining: items))</ol>"
+    }
 
     var html: HTML {
         // The content security policy blocks images.
-        let source = lines(of: guide.markdown).filter { !$0.hasPrefix("![") }.map { line in
+        let source = lines(of: found.markdown).filter { !$0.hasPrefix("![") }.map { line in
             line.drop { $0 == " " }.hasPrefix("|")
                 ? line.replacing("\\|", with: Self.escapedBar) : line
         }.joined(separator: "\n")
@@ -81,7 +100,12 @@ private struct GuideView {
     private func resolvingLinks(in line: String) -> String {
         guard line.contains("<a href") else { return line }
         return line.replacing(/<a href="([^":]+)"/) { match -> String in
-            let url = c.guideURL(String(match.output.1), relativeTo: guide.folder)
+            let target = String(match.output.1)
+            // A search result shows only one section, so a link within its page needs the page.
+            let url =
+                target.hasPrefix("#") && !found.matches.isEmpty
+                ? c.guideURL(found.guide.path + target)
+                : c.guideURL(target, relativeTo: found.guide.folder)
             return ("<a href=\"\(url)\"" as HTML).text
         }
     }

@@ -168,7 +168,7 @@ private struct OverviewPage {
         return c.card(
             c.t("Installation checks"),
             subtitle,
-            actions: [c.link(guide: "RunDoctor")],
+            actions: [c.link(guide: "Checks")],
             body
         )
     }

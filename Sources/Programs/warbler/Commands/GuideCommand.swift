@@ -5,27 +5,37 @@ import ArgumentParser
 struct GuideCommand: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "guide",
-        abstract: "Print a page of the documentation.",
+        abstract: "Print a page of the manual, or search the manual.",
         discussion: """
-            This command needs neither a running node nor Internet access. The admin console shows \
-            the same pages under Help.
+            If no page has the given name, the command searches all titles, headings and text. It \
+            prints the best section and lists other matches. The command needs neither a running \
+            node nor Internet access. The admin console shows the same pages under Help.
             """
     )
 
     @Argument(
-        help: """
-            A name such as BackUp, a path from the index, or a section such as \
-            Runbook#warblernodedown. Omit it to print the index.
+        help: ArgumentHelp(
             """
-    ) var page: String?
+            A page such as BackUp, a section such as Runbook#warblernodedown, or words to search \
+            for. Omit them to print the index.
+            """,
+            valueName: "word"
+        )
+    ) var words: [String] = []
 
     func run() throws {
-        let (name, anchor) = Guide.split(page ?? "README")
+        let found: GuideLookup
         do throws(AdminFailure) {
-            let guide = try Guide(named: name)
-            Terminal.show(anchor.flatMap(guide.section) ?? guide.markdown)
+            found = try GuideLookup(words.isEmpty ? "README" : words.joined(separator: " "))
         } catch {
             throw Outcome.fail(error.message, Outcome.refused)
+        }
+        Terminal.show(found.markdown)
+        guard let best = found.matches.first else { return }
+        Terminal.show("\nThis text is from `warbler guide \(best.reference)`.")
+        if found.matches.count > 1 { Terminal.show("Other matches:") }
+        for match in found.matches.dropFirst() {
+            Terminal.show("  warbler guide \(match.reference)")
         }
     }
 }
