@@ -72,7 +72,9 @@ def test_packages_unit_and_sbom_are_valid(context):
     for name in ("warbler-alerts.yml", "Dashboards/overview.json"):
         shipped = root / "usr/share/warbler/monitoring" / name
         assert shipped.read_text() == (REPOSITORY / "Deploy/Monitoring" / name).read_text()
-    _run("diff", "--recursive", REPOSITORY / "Specs", root / "usr/share/doc/warbler-cli/guides")
+    guides = root / "usr/share/doc/warbler-cli/guides"
+    _run("diff", "--recursive", "--exclude=Formats", REPOSITORY / "Specs", guides)
+    assert not (guides / "Formats").exists()
     # Minimal Debian systems do not install this directory.
     _run("rm", "--recursive", root / "usr/share/doc")
     assert "warbler backup start" in _run(root / "usr/bin/warbler", "guide", "BackUp")

@@ -82,12 +82,14 @@ enum Programs {
     }
 
     private static func installGuides(in target: String) throws {
+        let diff = ["diff", "--recursive", "--brief", "--exclude=" + Guide.formatsFolder]
         guard let source = resolvedPath(Guide.directory),
-            (try? runTool(["diff", "--recursive", "--brief", source, target])) == nil
+            (try? runTool(diff + [source, target])) == nil
         else { return }
         try removeTree(target)
         try createDirectories(parent(of: target))
         try runTool(["cp", "--recursive", source, target])
+        try removeTree("\(target)/\(Guide.formatsFolder)")
         try runTool(["chmod", "--recursive", "u=rwX,go=rX", target])
     }
 
