@@ -4,7 +4,7 @@ package import Homeserver
 // swift-format-ignore
 extension AlertKind {
     /// The kind's entry in the list of alert conditions. The built-in alerts, the Prometheus rules
-    /// and the index of the runbook all derive from this list.
+    /// and the runbook all derive from this list.
     package var definition: AlertDefinition {
         switch self {
         case .nodeDown:
@@ -19,6 +19,7 @@ extension AlertKind {
                 rules: [
                     PrometheusRule(
                         "WarblerNodeDown", .warning, in: .cluster, minutes: 1,
+                        runbook: Runbook.nodeDown,
                         expression: #"up{job=~"warbler.*"} == 0"#,
                         summary: "Node {{ $labels.instance }} is down."
                     )
@@ -36,6 +37,7 @@ extension AlertKind {
                 rules: [
                     PrometheusRule(
                         "WarblerNodeDegraded", .warning, in: .cluster, minutes: 1,
+                        runbook: Runbook.nodeDegraded,
                         expression: "max by (job, instance) (warbler_node_degraded) == 1",
                         summary: "Node {{ $labels.instance }} is degraded."
                     )
@@ -56,6 +58,7 @@ extension AlertKind {
                     // it.
                     PrometheusRule(
                         "WarblerQuorumLost", .critical, in: .cluster, minutes: 1,
+                        runbook: Runbook.quorumLost,
                         expression: """
                             count by (job) (up{job=~"warbler.*"})
                             unless count by (job) (warbler_cluster_partitions_without_quorum == 0)
@@ -76,6 +79,7 @@ extension AlertKind {
                 rules: [
                     PrometheusRule(
                         "WarblerSplitBrain", .critical, in: .cluster, minutes: 0,
+                        runbook: Runbook.splitBrain,
                         expression: "warbler_split_brain == 1",
                         summary: "Node {{ $labels.instance }} has detected a split brain."
                     )
@@ -90,6 +94,7 @@ extension AlertKind {
                 rules: [
                     PrometheusRule(
                         "WarblerClockSkew", .warning, in: .cluster, minutes: 5,
+                        runbook: Runbook.clockSkew,
                         expression: "abs(warbler_clock_skew_seconds) > 0.5",
                         summary: """
                             The clock of node {{ $labels.instance }} differs from the other \
@@ -119,6 +124,7 @@ extension AlertKind {
                 rules: [
                     PrometheusRule(
                         "WarblerDiskFilling", .warning, in: .storage, minutes: 60,
+                        runbook: Runbook.diskFilling,
                         expression: """
                             predict_linear(warbler_disk_free_bytes[6h], 3 * 86400) < 0
                             and warbler_disk_free_bytes / warbler_disk_size_bytes < 0.4
@@ -141,6 +147,7 @@ extension AlertKind {
                 rules: [
                     PrometheusRule(
                         "WarblerDiskSpaceLow", .warning, in: .storage, minutes: 5,
+                        runbook: Runbook.diskSpaceLow,
                         expression: "warbler_disk_free_bytes / warbler_disk_size_bytes < 0.1",
                         summary: """
                             The disk of node {{ $labels.instance }} has less than 10 % free space.
@@ -148,6 +155,7 @@ extension AlertKind {
                     ),
                     PrometheusRule(
                         "WarblerDiskFull", .critical, in: .storage, minutes: 1,
+                        runbook: Runbook.diskFull,
                         expression: "warbler_disk_state > 0",
                         summary: "The disk of node {{ $labels.instance }} is full."
                     )
@@ -165,6 +173,7 @@ extension AlertKind {
                 rules: [
                     PrometheusRule(
                         "WarblerSlowDisk", .warning, in: .storage, minutes: 10,
+                        runbook: Runbook.slowDisk,
                         expression: """
                             histogram_quantile(0.99, \
                             rate(warbler_log_sync_duration_seconds_bucket[5m])) > 0.5
@@ -184,6 +193,7 @@ extension AlertKind {
                 rules: [
                     PrometheusRule(
                         "WarblerPartitionUnavailable", .critical, in: .storage, minutes: 1,
+                        runbook: Runbook.partitionUnavailable,
                         expression: "warbler_partitions_unavailable > 0",
                         summary: "Node {{ $labels.instance }} cannot serve some partitions."
                     )
@@ -201,6 +211,7 @@ extension AlertKind {
                 rules: [
                     PrometheusRule(
                         "WarblerReplicaDiverged", .critical, in: .storage, minutes: 1,
+                        runbook: Runbook.replicaDiverged,
                         expression: "warbler_diverged_partitions > 0",
                         summary: "Node {{ $labels.instance }} has a diverged replica."
                     )
@@ -218,6 +229,7 @@ extension AlertKind {
                 rules: [
                     PrometheusRule(
                         "WarblerReplicaRepaired", .warning, in: .storage, minutes: 0,
+                        runbook: Runbook.replicaRepaired,
                         expression: "increase(warbler_divergence_repairs_total[1h]) > 0",
                         summary: "Node {{ $labels.instance }} has replaced a diverged replica."
                     )
@@ -234,6 +246,7 @@ extension AlertKind {
                 rules: [
                     PrometheusRule(
                         "WarblerRaftSnapshotFailed", .warning, in: .storage, minutes: 5,
+                        runbook: Runbook.raftSnapshotFailed,
                         expression: "warbler_raft_snapshot_failed_partitions > 0",
                         summary: "Node {{ $labels.instance }} cannot take a Raft snapshot."
                     )
@@ -248,6 +261,7 @@ extension AlertKind {
                 rules: [
                     PrometheusRule(
                         "WarblerMediaFilesLost", .warning, in: .storage, minutes: 15,
+                        runbook: Runbook.mediaFilesLost,
                         expression: "max by (job) (warbler_media_lost_files) > 0",
                         summary: "Cluster {{ $labels.job }} has lost media files."
                     )
@@ -262,6 +276,7 @@ extension AlertKind {
                 rules: [
                     PrometheusRule(
                         "WarblerMediaStoreFailing", .critical, in: .storage, minutes: 1,
+                        runbook: Runbook.mediaStoreFailing,
                         expression: "min by (job) (warbler_media_store_healthy) == 0",
                         summary: "Cluster {{ $labels.job }} cannot use its media store."
                     )
@@ -276,6 +291,7 @@ extension AlertKind {
                 rules: [
                     PrometheusRule(
                         "WarblerMediaStoreDamaged", .warning, in: .storage, minutes: 0,
+                        runbook: Runbook.mediaStoreDamaged,
                         expression: """
                             max by (job) (warbler_media_store_damaged_files + \
                             increase(warbler_media_store_repairs_total[15m])) > 0
@@ -293,6 +309,7 @@ extension AlertKind {
                 rules: [
                     PrometheusRule(
                         "WarblerBackupMissing", .warning, in: .backups, minutes: 15,
+                        runbook: Runbook.backupMissing,
                         expression: "max by (job) (warbler_backup_targets) == 0",
                         summary: "Cluster {{ $labels.job }} has no backup."
                     )
@@ -311,6 +328,7 @@ extension AlertKind {
                     // Only one node exports these metrics, and that node can change.
                     PrometheusRule(
                         "WarblerBackupStalled", .critical, in: .backups, minutes: 5,
+                        runbook: Runbook.backupStalled,
                         expression: """
                             min by (job, target) (warbler_backup_healthy) == 0
                             or max by (job, target) (warbler_backup_lag_seconds) > 300
@@ -319,11 +337,13 @@ extension AlertKind {
                     ),
                     PrometheusRule(
                         "WarblerBackupFilesLagging", .warning, in: .backups, minutes: 5,
+                        runbook: Runbook.backupFilesLagging,
                         expression: "max by (job, target) (warbler_backup_file_lag_seconds) > 3600",
                         summary: "The backup in {{ $labels.target }} lacks uploaded files."
                     ),
                     PrometheusRule(
                         "WarblerBackupNotRunning", .critical, in: .backups, minutes: 5,
+                        runbook: Runbook.backupNotRunning,
                         expression: """
                             max by (job) (warbler_backup_targets) > 0
                             unless count by (job) (warbler_backup_healthy)
@@ -345,6 +365,7 @@ extension AlertKind {
                 rules: [
                     PrometheusRule(
                         "WarblerBackupDamaged", .warning, in: .backups, minutes: 0,
+                        runbook: Runbook.backupDamaged,
                         expression: "max by (job, target) (warbler_backup_lost_objects) > 0",
                         summary: "The backup in {{ $labels.target }} is damaged."
                     )
@@ -371,11 +392,13 @@ extension AlertKind {
                 rules: [
                     PrometheusRule(
                         "WarblerRestoreDrillFailed", .critical, in: .backups, minutes: 0,
+                        runbook: Runbook.restoreDrillFailed,
                         expression: "max by (job, target) (warbler_backup_drill_success) == 0",
                         summary: "The restore drill of {{ $labels.target }} failed."
                     ),
                     PrometheusRule(
                         "WarblerRestoreDrillOverdue", .warning, in: .backups, minutes: 360,
+                        runbook: Runbook.restoreDrillOverdue,
                         expression: """
                             count by (job, target) (warbler_backup_healthy)
                             unless time() - max by (job, target) \
@@ -402,6 +425,7 @@ extension AlertKind {
                     // all nodes.
                     PrometheusRule(
                         "WarblerIntegrationFailing", .warning, in: .clients, minutes: 20,
+                        runbook: Runbook.integrationFailing,
                         expression:
                             "sum by (job) (increase(warbler_delivery_failures_total[10m])) > 0",
                         summary:
@@ -421,6 +445,7 @@ extension AlertKind {
                 rules: [
                     PrometheusRule(
                         "WarblerConnectionsRefused", .warning, in: .clients, minutes: 10,
+                        runbook: Runbook.connectionsRefused,
                         expression: "rate(warbler_http_connections_refused_total[5m]) > 0",
                         summary: "Node {{ $labels.instance }} refuses client connections."
                     )
@@ -476,6 +501,7 @@ extension AlertKind {
                 rules: [
                     PrometheusRule(
                         "WarblerCertificateExpiring", .warning, in: .security, minutes: 15,
+                        runbook: Runbook.certificateExpiring,
                         expression:
                             "warbler_certificate_expiry_timestamp_seconds - time() < 14 * 86400",
                         summary: """
@@ -497,6 +523,7 @@ extension AlertKind {
                 rules: [
                     PrometheusRule(
                         "WarblerAuditLogDiverged", .critical, in: .security, minutes: 0,
+                        runbook: Runbook.auditLogDiverged,
                         expression: "warbler_audit_divergent_nodes > 0",
                         summary: """
                             Node {{ $labels.instance }} has found a diverged copy of the audit \

@@ -50,6 +50,8 @@ package struct PrometheusRule: Sendable {
     package let group: Group
     /// The time for which the expression must match.
     package let minutes: Int
+    /// What the alert means and how to respond.
+    package let runbook: String
     /// The condition in PromQL.
     package let expression: String
     /// The template of the annotation `summary`.
@@ -60,11 +62,13 @@ package struct PrometheusRule: Sendable {
         _ severity: AlertSeverity,
         in group: Group,
         minutes: Int,
+        runbook: String,
         expression: String,
         summary: String
     ) {
         (self.name, self.severity, self.group) = (name, severity, group)
         (self.minutes, self.expression, self.summary) = (minutes, expression, summary)
+        self.runbook = runbook
     }
 }
 

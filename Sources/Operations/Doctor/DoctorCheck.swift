@@ -3,11 +3,11 @@ package import AdminProtocol
 /// One check of `warbler doctor`: a pure function of a `DoctorSnapshot`, and its texts.
 package struct DoctorCheck: Sendable {
     /// The stable name of the check, on which monitoring systems may depend.
-    let id: String
-    let severity: DoctorResponse.Severity
+    package let id: String
+    package let severity: DoctorResponse.Severity
     /// A statement that is true if the check passes.
-    let title: String
-    let fix: String
+    package let title: String
+    package let fix: String
     /// Returns the evidence of a problem, or nil if there is none. Throws `NotRun`.
     ///
     /// Every holder of `cluster.read` sees the evidence, so it must not contain a secret, the name
@@ -26,7 +26,8 @@ package struct DoctorCheck: Sendable {
         (self.fix, self.evidence) = (fix, evidence)
     }
 
-    private static let all = [node, host, keys, tls, authentication, replication, backups]
+    /// All checks, in the order of the report.
+    package static let all = [node, host, keys, tls, authentication, replication, backups]
         .flatMap { $0 }
 
     /// The IDs of all checks.

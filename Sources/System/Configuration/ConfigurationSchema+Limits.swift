@@ -6,6 +6,11 @@ extension ConfigurationSchema {
             Upper limits for requests, connections and users. They protect the server against
             overload and denial-of-service attacks. The daily quotas are replenished gradually
             over 24 hours, and a request that exceeds one fails with HTTP 429.
+            An address is an IPv4 address or an IPv6 /64 network. A node treats an address as
+            shared while at least ten users a day authenticate from it, unless it is a loopback
+            address. A shared address or an office (`network.office_networks`) has four times the
+            ordinary limits on unfinished request bodies and on the memory for request bodies and
+            unread responses. The defaults suit 500 users with 700 devices behind one address.
             """,
         settings: [
             .bytes(
@@ -118,8 +123,9 @@ extension ConfigurationSchema {
                 The maximum number of open connections from one client IP address. For IPv6, the
                 limit applies to each /64 network, and four times the limit applies to each /48
                 network. An authenticated connection counts against its user instead, up to a
-                quarter of this number for each user. Addresses that many users share have a larger
-                limit (`warbler guide AddressLimits`).
+                quarter of this number for each user. Except in an office, these connections of one
+                address can use at most a quarter of `connections`. A shared address has four times
+                this limit, and an office has ten times this limit.
                 """
             ),
             .integer(
@@ -301,6 +307,9 @@ extension ConfigurationSchema {
             if the request is not authenticated. In a cluster, the limits for logins
             (including failed logins), registration, room creation and reports apply to all
             nodes together. The other limits apply to each node separately.
+            A shared address (see `limits`) or an office has ten times the limits `other` and
+            `unknown_token`. An office also has ten times the limits `login_per_address` and
+            `registration`. The limits on guessing the password of one account never grow.
             """,
         settings: Configuration.RateLimits.kinds.flatMap { kind in
             rate(kind.name, \.rateLimits[kind.name], kind.documentation)

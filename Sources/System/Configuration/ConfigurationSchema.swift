@@ -313,7 +313,12 @@ package enum ConfigurationSchema {
                 \.network.officeNetworks,
                 """
                 Up to 100 IP addresses or CIDR ranges that many of your users share, such as those
-                of an office or a VPN. The limits per address are relaxed for these networks.
+                of an office or a VPN. These networks have larger `limits` and `rate_limits`, and
+                ten times the password attempts while an attack is throttled. List an office if its
+                users register their own accounts, if more than 20 logins overlap, or if more than
+                200 devices reconnect at once after a restart. List an IPv6 network as /64 or
+                larger, and as /48 to relax the throttle too. Do not list a guest network, because
+                one hostile client can use up the limits of its address and lock out its neighbours.
                 """,
                 countMax: 100
             ),

@@ -96,7 +96,11 @@ extension Configuration {
                 "login_per_address",
                 1,
                 burst: 20,
-                "Login attempts, per client address. A successful login counts against its user."
+                """
+                Login attempts, invalid account links and registration steps, per client address.
+                A login counts against the address while it is in progress. A successful login
+                then counts against its user instead.
+                """
             ),
             Kind(
                 "login_per_account",
@@ -126,7 +130,10 @@ extension Configuration {
                 "unknown_token",
                 5,
                 burst: 100,
-                "Requests with an invalid access token, per client address."
+                """
+                Requests with an invalid access token, per client address. A token that the node
+                stores never counts, even after a restart.
+                """
             ),
             Kind(
                 "typing",

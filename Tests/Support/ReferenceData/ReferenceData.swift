@@ -1,12 +1,13 @@
 import AdminProtocol
 import Alerting
 import Configuration
+import Doctor
 import Homeserver
 import MatrixModel
 import Observability
 import Primitives
 
-/// Prints the settings, error codes, metrics, alerts, permissions, roles and commands as JSON.
+/// Prints the settings, error codes, metrics, alerts and the other catalogues of the code as JSON.
 ///
 /// `Tests/EndToEnd/Documentation/write-reference` renders the reference pages from this output.
 @main
@@ -21,6 +22,9 @@ enum ReferenceData {
             "permissions": .array(AccessAction.allCases.map(permission)),
             "roles": .array(Role.allCases.map(role)),
             "commands": .array(CommandRule.all.values.sorted { $0.name < $1.name }.map(command)),
+            "checks": .array(DoctorCheck.all.map(check)),
+            "later_changes": .array(LaterChange.Kind.allCases.map(laterChange)),
+            "outcomes": .array(LaterChangeSummary.Outcome.allCases.map(outcome)),
         ]
         print(data.json())
     }
@@ -82,7 +86,26 @@ enum ReferenceData {
             "name": .string(rule.name), "severity": .string(rule.severity.rawValue),
             "group": .string(rule.group.rawValue), "minutes": .integer(Int64(rule.minutes)),
             "expression": .string(rule.expression), "summary": .string(rule.summary),
+            "runbook": .string(rule.runbook),
         ]
+    }
+
+    private static func check(_ check: DoctorCheck) -> JSONValue {
+        [
+            "name": .string(check.id), "severity": .string(check.severity.rawValue),
+            "title": .string(check.title), "fix": .string(check.fix),
+        ]
+    }
+
+    private static func laterChange(_ kind: LaterChange.Kind) -> JSONValue {
+        [
+            "name": .string(kind.rawValue), "text": .string(kind.summary),
+            "outcome": .string(kind.outcome.rawValue), "discardable": .bool(kind.isDiscardable),
+        ]
+    }
+
+    private static func outcome(_ outcome: LaterChangeSummary.Outcome) -> JSONValue {
+        ["name": .string(outcome.rawValue), "text": .string(outcome.summary)]
     }
 
     private static func permission(_ action: AccessAction) -> JSONValue {

@@ -4,7 +4,7 @@ import json
 import re
 from pathlib import Path
 
-DOCTOR_PAGE = Path(__file__).resolve().parents[3] / "Specs/HowTo/RunDoctor.md"
+DOCTOR_PAGE = Path(__file__).resolve().parents[3] / "Specs/Reference/Checks.md"
 #: The severity and the title of each check, according to the documentation.
 DOCUMENTED = {
     row[1]: (row[2], row[3]) for row in re.finditer(r"\| `([a-z-]+)` \| (\w+) \| (.*?) \|", DOCTOR_PAGE.read_text())

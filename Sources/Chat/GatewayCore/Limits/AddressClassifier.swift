@@ -6,7 +6,9 @@ import Synchronization
 /// A thread-safe table of the addresses that many users share, which receive larger limits.
 ///
 /// Only different accounts make an address shared, so neither an anonymous client nor one user can
-/// raise a limit. See `Specs/Reference/AddressLimits.md`.
+/// raise a limit. Application services do not count. Each node counts in memory, and an address
+/// stays shared until a whole day has fewer users. With the larger limits, the defaults suit 500
+/// users with 700 devices behind one address.
 package final class AddressClassifier: Sendable {
     private static let sharedUsersMin = 10
     private static let networksMax = 50_000

@@ -59,7 +59,8 @@ extension DoctorCheck {
             "Alerts are sent to a webhook, a room or an email address",
             fix: """
                 Run `warbler policy set alerts.room_members NAME`, or set `alerts.webhook_url` or \
-                `alerts.email_addresses` on every node. Then run `warbler alert test`.
+                `alerts.email_addresses` on every node. Then run `warbler alert test`. If you \
+                use Alertmanager instead, add `--ignore alert-destination`.
                 """
         ) { snapshot in
             let alerts = try snapshot.configuration.get().alerts

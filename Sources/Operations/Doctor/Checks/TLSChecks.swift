@@ -61,7 +61,8 @@ extension DoctorCheck {
             "The TLS certificate matches the public URL",
             fix: """
                 Obtain a certificate whose subject alternative names include the host, or correct \
-                `server.public_base_url` or `web_client.url`.
+                `server.public_base_url` or `web_client.url`. If only a proxy connects to the \
+                node, add `--ignore tls-host-name`.
                 """
         ) { snapshot in
             let certificate = try snapshot.certificate.get()

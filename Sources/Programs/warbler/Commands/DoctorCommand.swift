@@ -17,7 +17,11 @@ struct DoctorCommand: ParsableCommand {
             The command changes nothing on the server. Run it on each node, because many checks \
             examine one machine. If the local node is not running, the command runs the checks \
             that need only its files, and reports the others as skipped. \
-            `warbler guide RunDoctor` lists the checks.
+            `warbler guide Checks` lists the checks.
+
+            For a node that is not running, the command cannot see the settings that the service \
+            receives only from its environment or from --set. Without a quorum, run the command on \
+            a node, because a remote command needs a quorum to verify your role.
 
             With --advisories, the command runs no other check and contacts no node. It compares \
             the software bill of materials (SBOM) with the security advisories in the file. See \
@@ -44,7 +48,10 @@ struct DoctorCommand: ParsableCommand {
 
     @Option(
         help: ArgumentHelp(
-            "Also write a support bundle, which contains no secrets or personal data.",
+            """
+            Also write a support bundle, which contains no secrets or personal data. The bundle is \
+            a JSON file with the results, the status and the settings, and is not sent anywhere.
+            """,
             valueName: "file"
         )
     )

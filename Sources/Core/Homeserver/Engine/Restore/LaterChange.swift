@@ -1,6 +1,15 @@
 package import Primitives
 
 /// A change that was made after the restore point.
+///
+/// A restore finds these changes in the log entries of the backup, and holds all keys, memberships
+/// and later redactions in memory. If entries are missing, it prints a warning. Their changes are
+/// then not reported and cannot be discarded. Their bans, removals, redactions and quarantines are
+/// undone, and a role that they removed and assigned again is kept.
+///
+/// After backups have resumed, a further restore also finds the changes that the first one kept.
+/// Except for room events, those have no actor, and a deactivation appears as `lock` and
+/// `sign-out`. A further restore to a later time finds the discarded changes again.
 package struct LaterChange: Hashable, Sendable {
     /// The kinds of changes, in the order of the report. The raw values are the names that
     /// administrators read and type. A command with several effects counts as the first of them.

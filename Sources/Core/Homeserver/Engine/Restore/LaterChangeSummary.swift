@@ -3,7 +3,7 @@ package import Primitives
 /// The numbers of later changes by kind, actor and outcome.
 package struct LaterChangeSummary: Sendable {
     /// What a restore does with a change.
-    package enum Outcome: String, Sendable {
+    package enum Outcome: String, CaseIterable, Sendable {
         case kept
         /// A deactivation becomes a lock.
         case locked
