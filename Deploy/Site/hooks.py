@@ -13,6 +13,7 @@ from mkdocs.structure.files import File
 from mkdocs.utils import get_relative_url
 
 _MERMAID = "assets/mermaid.js"
+_FORMATS = "Formats/README.md"
 
 
 def _parse(text):
@@ -53,9 +54,8 @@ class _CommonMarkExtension(Extension):
         md.parser.blockprocessors.register(_CommonMark(md.parser), "commonmark", 1000)
 
 
-def _entry(link, guides):
+def _entry(title, path, guides):
     """Returns the navigation entry for a link. The index of a directory becomes a section with the pages it lists."""
-    title, path = "".join(link.itertext()), link.get("href")
     folder, name = posixpath.split(path)
     if name != "README.md" or not (guides / path).exists():
         return {title: path}
@@ -65,17 +65,17 @@ def _entry(link, guides):
 
 
 def _navigation(guides):
-    """Reads the index: a heading starts a section, a bold paragraph a group, and each list item links to a page."""
-    navigation, section, group = [{"Home": "README.md"}], [], []
+    """Reads the index, in which a heading starts a chapter and each link below the heading names one of its pages."""
+    navigation, chapter = [{"Home": "README.md"}], []
     for block in _parse((guides / "README.md").read_text()):
         if block.tag == "h2":
-            section = group = []
-            navigation.append({block.text: section})
-        elif block.tag == "p" and not block.text and block[0].tag == "strong":
-            group = []
-            section.append({block[0].text: group})
-        elif block.tag in ("ol", "ul"):
-            group.extend(_entry(link, guides) for item in block if (link := item.find(".//a")) is not None)
+            chapter = []
+            navigation.append({block.text: chapter})
+        else:
+            chapter.extend(_entry("".join(link.itertext()), link.get("href"), guides) for link in block.iter("a"))
+    # The index cannot link to the formats, because the packages do not contain them.
+    if (guides / _FORMATS).exists():
+        navigation.append(_entry("Formats", _FORMATS, guides))
     return navigation
 
 

@@ -17,7 +17,7 @@ theme:
   # The theme would load its fonts from another host.
   font: false
   palette: {primary: teal, accent: teal}
-  features: [content.code.copy, navigation.indexes, navigation.prune, navigation.tabs, search.highlight]
+  features: [content.code.copy, navigation.indexes, navigation.prune, search.highlight]
 
 plugins:
   - search:

@@ -30,8 +30,9 @@ def built(tmp_path_factory):
 
 
 def test_site_has_no_broken_link_and_no_unlisted_page(built):
-    _, done = built
+    directory, done = built
     assert done.returncode == 0, done.stderr
+    assert "Formats/README.html" in (directory / "site/index.html").read_text()
 
 
 def test_build_reports_broken_links_and_unlisted_pages(tmp_path):
@@ -40,7 +41,7 @@ def test_build_reports_broken_links_and_unlisted_pages(tmp_path):
     (tmp_path / ".build-cache").symlink_to(ROOT / ".build-cache")
     guides = tmp_path / "Specs"
     guides.mkdir()
-    (guides / "README.md").write_text("# Index\n\n## Guides\n\n- [Listed](Listed.md)\n")
+    (guides / "README.md").write_text("# Index\n\n## Guides\n\n[Listed](Listed.md)\n")
     (guides / "Listed.md").write_text("# Listed\n\n[a](#listed) [b](Absent.md) [c](README.md#absent) [d](../Deploy/run)\n")
     (guides / "Unlisted.md").write_text("# Unlisted\n")
 
@@ -59,11 +60,11 @@ def test_site_shows_diagrams_and_finds_pages_without_other_hosts(built, tmp_path
         threading.Thread(target=server.serve_forever, daemon=True).start()
         site = f"http://127.0.0.1:{server.server_port}/site/"
         window = Window(chromium, width=1400)
-        window.open(site + "Explanation/Storage.html")
+        window.open(site + "Design/Architecture.html")
         eventually(lambda: window.run("document.querySelector('div.mermaid')?.offsetHeight"), "the diagram is drawn")
 
         window.click("input[name=query]")
-        for query, page in (("ransomware", "HowTo/ProtectBackups.html"), ("访问令牌", "zh-CN/QuickStart.html")):
+        for query, page in (("ransomware", "Recover/BackUp.html"), ("根密钥", "zh-CN/QuickStart.html")):
             window.run("document.querySelector('input[name=query]').select()")
             window.type(query)
             window.press(" ")
