@@ -11,10 +11,19 @@ from reference import ROOT
 #: A command ends at the end of a line or code span, at a shell operator or comment, or with its sentence.
 _ARGUMENTS = r"((?:(?! [|#] | &&|[.,:] |[;`\n]).)*)"
 _FILE_EXTENSION = re.compile(r"\.(?:md|py|sh|swift|json|jsonl|yaml|yml|txt|pem|crt|key|sock|log|org|com|net|example)\b")
-#: These only resemble a command or a setting: the first line of the file `peers`, and a field of a Matrix pusher.
-_LOOKALIKES = {"warbler peers", "data.url"}
-#: In the arguments of other programs, `warbler` names a package, a Helm release or a Compose service.
-_OTHER_PROGRAMS = re.compile(r"\b(?:apt-get|apt-mark|helm) [^`\n]*|\bcompose (?:exec|run) [^`\n]*?warbler ")
+#: These only resemble a command, a setting or an error code.
+_LOOKALIKES = {
+    "warbler peers",  # The first line of the file `peers`.
+    "data.url",  # A field of a Matrix pusher.
+    "warbler config differences",  # A line of `warbler cluster status`.
+    "warbler email address",  # Two provider IDs of stored identities.
+    "warbler email kind",
+    "E-KEY",  # The prefix of several codes.
+}
+#: In the arguments of other programs, `warbler` names a package, a unit, a product, a release or a Compose service.
+_OTHER_PROGRAMS = re.compile(
+    r"\b(?:apt-get|apt-mark|helm|journalctl|Deploy/build) [^`\n]*|\bcompose (?:exec|run) [^`\n]*?warbler "
+)
 
 
 def _options(command):

@@ -2,7 +2,20 @@
 
 import re
 
+from harness import coverage
+
+import reference
 from reference import ROOT
+
+MANUAL = ROOT / "Specs"
+#: The specifications for contributors, which the packages do not contain.
+FORMATS = MANUAL / "Formats"
+#: The command that writes each generated page. Each command has a test that compares the page with its output.
+GENERATED = {
+    **{reference.DIRECTORY / name: reference.COMMAND for name in reference.PAGES if name.endswith(".md")},
+    coverage.PAGE: coverage.COMMAND,
+    MANUAL / "Design/Performance.md": "Tests/Benchmarks/write-page",
+}
 
 #: A fenced code block, with the groups `indent`, `language` and `code`.
 FENCE = re.compile(r"^(?P<indent> *)```(?P<language>\w*)\n(?P<code>.*?)^ *```$", re.MULTILINE | re.DOTALL)
@@ -10,6 +23,11 @@ FENCE = re.compile(r"^(?P<indent> *)```(?P<language>\w*)\n(?P<code>.*?)^ *```$",
 
 def all_pages():
     return sorted([ROOT / "README.md", *(ROOT / "Specs").rglob("*.md"), *(ROOT / "Tests").rglob("README.md")])
+
+
+def hand_written():
+    """Returns the README and the pages of Specs that no command generates, including the formats."""
+    return [page for page in [ROOT / "README.md", *sorted(MANUAL.rglob("*.md"))] if page not in GENERATED]
 
 
 def prose(page):

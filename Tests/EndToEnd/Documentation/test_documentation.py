@@ -56,20 +56,21 @@ def test_every_link_resolves():
 
 
 def test_guides_link_only_to_files_that_the_packages_contain():
-    guides = ROOT / "Specs"
     _assert_none([
-        (page, str(target)) for page in guides.rglob("*.md") for target, _ in pages.links(page)
-        if not target.is_relative_to(guides)
+        (page, str(target)) for page in pages.MANUAL.rglob("*.md") for target, _ in pages.links(page)
+        if not target.is_relative_to(pages.MANUAL)
+        or target.is_relative_to(pages.FORMATS) and not page.is_relative_to(pages.FORMATS)
     ])  # fmt: skip
 
 
-def test_every_page_is_reachable_from_the_readme():
-    reached = {ROOT / "README.md"}
-    for _ in range(2):
-        reached |= {target for page in reached if page.suffix == ".md" for target, _ in pages.links(page)}
-    # The formats and the decisions have an index page of their own.
-    reached |= {target for page in reached if page.name == "README.md" for target, _ in pages.links(page)}
-    _assert_none([(page, "not linked") for page in (ROOT / "Specs").rglob("*.md") if page not in reached])
+def test_every_page_is_listed_in_an_index_that_the_readme_leads_to():
+    index = pages.MANUAL / "README.md"
+    assert index in dict(pages.links(ROOT / "README.md"))
+    # The formats and the translations have an index of their own.
+    listed = {index, pages.FORMATS / "README.md", *dict(pages.links(index))}
+    for page in [page for page in listed if page.name == "README.md"]:
+        listed |= {target for target, _ in pages.links(page) if target.parent == page.parent}
+    _assert_none([(page, "not listed") for page in pages.MANUAL.rglob("*.md") if page not in listed])
 
 
 def test_documents_name_only_commands_and_settings_that_exist():
