@@ -1,4 +1,4 @@
-# Adds Element Web to either Compose project. See `warbler guide InstallWithCompose#run-element-web`.
+# Adds Element Web to either Compose project. See `warbler guide Containers#run-element-web`.
 services:
   element:
     image: ${ELEMENT_IMAGE:-ghcr.io/element-hq/element-web:v1.12.35}

@@ -107,7 +107,8 @@ restore:
   # To change them after the restore, also delete the volume of pod 0.
   options: []
 
-# The node sizes its threads and caches from `limits`, or without them from the host (`warbler guide Resources`).
+# The node sizes its threads and caches from `limits`, or without them from the host
+# (`warbler guide Install#resources-threads-caches-and-connections`).
 resources:
   requests:
     cpu: 250m

@@ -1,4 +1,4 @@
-# An example Alertmanager configuration for Warbler's alerts. See `warbler guide Monitor`.
+# An example Alertmanager configuration for Warbler's alerts. See `warbler guide Monitor#collect-metrics`.
 #
 # Replace the addresses, and delete the channel that you do not use. Do not deliver these alerts
 # only through Warbler itself, because it cannot accept messages without a quorum.

@@ -1,4 +1,4 @@
-# An example Prometheus configuration for one Warbler cluster. See `warbler guide Monitor`.
+# An example Prometheus configuration for one Warbler cluster. See `warbler guide Monitor#collect-metrics`.
 global:
   scrape_interval: 15s
   evaluation_interval: 15s

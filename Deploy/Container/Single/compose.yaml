@@ -1,5 +1,5 @@
 # One Warbler node. Write WARBLER_SERVER__NAME=example.org to the file .env in this directory, and run
-# `docker compose up -d`. See Specs/HowTo/InstallWithCompose.md.
+# `docker compose up -d`. See Specs/Install/Containers.md#install-with-compose.
 name: warbler
 
 services:

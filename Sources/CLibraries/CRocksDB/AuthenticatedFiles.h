@@ -1,5 +1,5 @@
 // The file objects for version 2 of the encrypted file format, in which every read is authenticated
-// (Specs/Reference/Formats/EncryptedFile.md).
+// (Specs/Formats/EncryptedFile.md).
 //
 // The data is stored as AES-256-GCM frames. A table has frames of one size, so that it can be read
 // at any offset. Other files are synced while they grow, so each write is a frame with a prefix

@@ -1,4 +1,4 @@
-// Keeps compactions from filling the disk (Specs/Explanation/Storage.md, "Low disk space").
+// Keeps compactions from filling the disk (Specs/Operate/Disk.md).
 #pragma once
 
 #include <rocksdb/db.h>

@@ -1,4 +1,4 @@
-// Keys, headers and the key stream of encrypted files. See Specs/Reference/Formats/EncryptedFile.md
+// Keys, headers and the key stream of encrypted files. See Specs/Formats/EncryptedFile.md
 // for the layout.
 #pragma once
 

@@ -1,4 +1,4 @@
-// Write-ahead files that are preallocated with zeros (Specs/Reference/Formats/EncryptedFile.md).
+// Write-ahead files that are preallocated with zeros (Specs/Formats/EncryptedFile.md).
 #pragma once
 
 #include <rocksdb/file_system.h>

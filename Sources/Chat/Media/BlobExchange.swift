@@ -5,7 +5,7 @@ import Platform
 package import Primitives
 
 /// The protocol that copies new blobs to other nodes and fetches missing blobs from them
-/// (`Specs/Reference/Formats/Blob.md`). Messages may be lost, so stalled transfers are retried.
+/// (`Specs/Formats/Blob.md`). Messages may be lost, so stalled transfers are retried.
 ///
 /// The type is `@unchecked Sendable` because its mutable state is confined to `queue`.
 package final class BlobExchange: @unchecked Sendable {

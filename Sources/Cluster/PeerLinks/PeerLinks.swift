@@ -8,7 +8,7 @@ import Synchronization
 /// The transport between cluster nodes, which uses mutual TLS 1.3 and one connection for each lane
 /// and direction.
 ///
-/// Messages may be lost (`Specs/Reference/Formats/PeerMessages.md`). Messages on one lane arrive in
+/// Messages may be lost (`Specs/Formats/PeerMessages.md`). Messages on one lane arrive in
 /// order while the connection lasts. Sending never blocks.
 ///
 /// Call `start` once, and then `stop`.

@@ -4,7 +4,7 @@ package import Primitives
 /// The firing and recently resolved alerts of the cluster, with the progress of their delivery.
 ///
 /// The ledger is not in the Raft log, because it must change without a quorum. Nodes exchange and
-/// merge their ledgers instead. See `Specs/Reference/Formats/Alerts.md`.
+/// merge their ledgers instead. See `Specs/Formats/Alerts.md`.
 package struct AlertLedger: AlertFormat {
     package static let recordsMax = 400
     private static let resolvedMax = 100

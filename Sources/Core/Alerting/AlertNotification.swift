@@ -2,7 +2,7 @@ import Homeserver
 import MatrixModel
 package import Primitives
 
-/// A message that an alert has reached a stage. See `Specs/Reference/Formats/Alerts.md`.
+/// A message that an alert has reached a stage. See `Specs/Formats/Alerts.md`.
 package struct AlertNotification: Hashable, Sendable {
     package let record: AlertRecord
     package let stage: AlertStage

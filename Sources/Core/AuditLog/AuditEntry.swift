@@ -59,7 +59,7 @@ package struct AuditDetail: Hashable, Sendable {
 }
 
 /// An entry of the audit log, which is one leaf of its Merkle tree. It is a JSON object in which
-/// personal data is encrypted. See `Specs/Reference/Formats/Audit.md`.
+/// personal data is encrypted. See `Specs/Formats/Audit.md`.
 package struct AuditEntry: Hashable, Sendable {
     private static let version = 1
     /// The maximum number of details. It keeps an entry within the limit of 65,535 bytes for one

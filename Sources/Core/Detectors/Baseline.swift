@@ -1,7 +1,7 @@
 package import Primitives
 
 /// The habits that anomaly detection has learned for one user. This is all that is stored about the
-/// user's past activity. See `Specs/Reference/Formats/Detection.md`.
+/// user's past activity. See `Specs/Formats/Detection.md`.
 package struct Baseline: Versioned {
     /// The number of days whose working hours are kept.
     static let adminDaysMax = 20

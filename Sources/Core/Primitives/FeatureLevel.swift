@@ -2,7 +2,7 @@
 ///
 /// A cluster has one feature level, which only finalization raises. A format that needs a higher
 /// level is neither stored nor sent, so the previous release can still read everything. See
-/// `Specs/Reference/Formats/README.md`.
+/// `Specs/Formats/README.md`.
 package struct FeatureLevel: Sendable, Hashable, Comparable, CustomStringConvertible {
     package var raw: UInt8
 

@@ -5,7 +5,7 @@ import CICU
 /// The text is folded, and has a mark before and after each word. A query marks its terms in the
 /// same way. Every matching rule therefore starts with a search for bytes, which takes linear time.
 ///
-/// - SeeAlso: `Specs/Reference/Search.md`.
+/// - SeeAlso: `Specs/Reference/MatrixBehaviour.md#message-search`.
 package struct MessageText: Sendable {
     /// The version of ``tokens``. An index that was built with another version must be discarded.
     ///

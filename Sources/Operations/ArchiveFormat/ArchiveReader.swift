@@ -8,7 +8,7 @@ import Primitives
 /// It validates the container and the order of the sections, but not the fields of the records.
 /// Every error is an `ArchiveFailure` that names the file and the line.
 ///
-/// - SeeAlso: `Specs/Reference/Formats/Archive.md`.
+/// - SeeAlso: `Specs/Formats/Archive.md`.
 package final class ArchiveReader {
     private static let partBytesMax = 16 << 20
     private static let chunkBytes = 1 << 20

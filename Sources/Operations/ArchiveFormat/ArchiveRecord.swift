@@ -15,7 +15,7 @@ enum ArchiveSection: String, CaseIterable {
 
 /// The kinds of records in an archive.
 ///
-/// - SeeAlso: `Specs/Reference/Formats/Archive.md`.
+/// - SeeAlso: `Specs/Formats/Archive.md`.
 package enum ArchiveRecordKind: String, CaseIterable, Sendable {
     case account, media, room, event, receipt, device
     case oneTimeKey = "one_time_key"

@@ -7,7 +7,7 @@ package import MatrixModel
 /// Add accounts, uploaded files, rooms and account items in that order, and then call `finish()`.
 /// Every method throws `ArchiveFailure` if the output fails.
 ///
-/// - SeeAlso: `Specs/Reference/Formats/Archive.md`.
+/// - SeeAlso: `Specs/Formats/Archive.md`.
 package final class ArchiveWriter {
     /// The size from which records continue in a new file.
     private static let partBytes = 1 << 20

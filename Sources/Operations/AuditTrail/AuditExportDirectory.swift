@@ -6,7 +6,7 @@ import Platform
 import Primitives
 
 /// An export of the audit log, in a directory format that third-party tools can also read. See
-/// `Specs/Reference/Formats/Audit.md`.
+/// `Specs/Formats/Audit.md`.
 package struct AuditExportDirectory: Sendable {
     /// Large enough for a bundle of entries of the maximum size.
     private static let fileBytesMax = 17 << 20

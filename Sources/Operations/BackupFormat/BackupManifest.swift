@@ -4,7 +4,7 @@ package import Primitives
 /// The signed index of the objects in a backup target and of how far the backup extends.
 ///
 /// The nodes can read the manifest. Objects that no manifest lists are ignored. See
-/// `Specs/Reference/Formats/Backup.md`.
+/// `Specs/Formats/Backup.md`.
 package struct BackupManifest: Hashable, Sendable {
     /// The manifest that a snapshot taken at this point would have. Its clock is the time up to
     /// which the backup is complete.

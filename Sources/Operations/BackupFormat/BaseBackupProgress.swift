@@ -4,7 +4,7 @@ package import Primitives
 /// The part of an unfinished base backup that is in the target. Any node can continue from it,
 /// because committed entries and sealed Raft snapshots are identical on all replicas.
 ///
-/// - SeeAlso: `Specs/Reference/Formats/BackupWriting.md`.
+/// - SeeAlso: `Specs/Formats/BackupWriting.md`.
 package struct BaseBackupProgress: Hashable, Sendable {
     /// The name of the file in the target.
     package static let name = "base-progress"

@@ -65,7 +65,7 @@ package enum ArchiveError: Error, Sendable, CustomStringConvertible {
 }
 
 /// The constants and key handling of the archive format: a sequence of frames that are encrypted
-/// for one recovery key. See `Specs/Reference/Formats/Snapshot.md`.
+/// for one recovery key. See `Specs/Formats/Snapshot.md`.
 enum ArchiveFormat {
     static let magic = Array("WBLSNAP1".utf8)
     static let version: UInt16 = 7

@@ -115,7 +115,7 @@ package struct SnapshotKey: Sendable {
     }
 }
 
-/// The content of one frame of a snapshot. See `Specs/Reference/Formats/Snapshot.md`.
+/// The content of one frame of a snapshot. See `Specs/Formats/Snapshot.md`.
 package enum SnapshotItem: Sendable {
     case manifest(SnapshotManifest)
     /// Keys, in ascending order of ID across all items.

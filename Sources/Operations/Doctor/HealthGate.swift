@@ -9,7 +9,7 @@ package import AdminProtocol
 /// Status 503 does not count as an error on the routes for sync, login, registration and token
 /// refresh, because one client can cause it there on a healthy node.
 ///
-/// - SeeAlso: `Specs/Reference/HealthGate.md`.
+/// - SeeAlso: `Specs/Operate/Upgrade.md#the-health-gate`.
 package struct HealthGate: Sendable {
     /// The result of asking the node for a sample.
     package enum Observation: Sendable {

@@ -7,7 +7,7 @@ package import MatrixModel
 /// known to hold words that Warbler itself defines. A new field or setting therefore cannot put a
 /// name, an address or a secret into a bundle.
 ///
-/// - SeeAlso: Specs/Reference/Formats/SupportBundle.md.
+/// - SeeAlso: Specs/Formats/SupportBundle.md.
 package enum SupportBundle {
     /// The version of the format.
     package static let version: Int64 = 1

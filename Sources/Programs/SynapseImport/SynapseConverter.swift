@@ -50,7 +50,8 @@ package enum SynapseConverter: Converter {
             ),
             (
                 configuration["app_service_config_files"],
-                "Application services must be registered again. See `warbler guide AddBridge`."
+                "Application services must be registered again. "
+                    + "See `warbler guide Bridges#add-a-bridge`."
             ),
             (
                 configuration["retention", "enabled"],
@@ -58,7 +59,8 @@ package enum SynapseConverter: Converter {
             ),
             (
                 configuration["email", "enable_notifs"],
-                "Email notifications must be set up again. See `warbler guide NotifyByEmail`."
+                "Email notifications must be set up again. "
+                    + "See `warbler guide Configure#notify-users-by-email`."
             ),
         ]
         return general + conditional.filter { $0.0?.isOn == true }.map(\.1)

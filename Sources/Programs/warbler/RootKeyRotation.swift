@@ -38,7 +38,7 @@ struct RootKeyRotation {
         func refusal(_ reason: String) -> any Error {
             Outcome.fail(
                 "Cannot replace the root key file: \(reason). Nothing was changed. To install a "
-                    + "key yourself, use --new-key (`warbler guide RotateKeys`).",
+                    + "key yourself, use --new-key (`warbler guide Incidents#replace-a-root-key`).",
                 Outcome.usage
             )
         }

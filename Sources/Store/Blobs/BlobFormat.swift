@@ -4,7 +4,7 @@ import Primitives
 /// The blob file format: a magic header followed by frames encrypted with a key that is used for
 /// nothing else.
 ///
-/// See `Specs/Reference/Formats/Blob.md`.
+/// See `Specs/Formats/Blob.md`.
 enum BlobFormat {
     static let magic = Array("WBLBLOB1".utf8)
     static let frameBytes = 64 * 1024

@@ -29,7 +29,7 @@ package struct SealedHeader: Equatable, Sendable {
     /// The key ID of the server key generation, or `.none` for the first generation.
     package let generation: KeyID
 
-    /// Reads the header of a sealed body (`Specs/Reference/Formats/SealedBody.md`).
+    /// Reads the header of a sealed body (`Specs/Formats/SealedBody.md`).
     package init(of sealed: ArraySlice<UInt8>) throws(SealError) {
         guard sealed.count >= SealedHeader.count + Cipher.tagCount else {
             throw .malformed(

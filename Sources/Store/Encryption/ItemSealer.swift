@@ -38,7 +38,7 @@ package struct ItemBinding: Sendable {
 ///
 /// An item can be rewritten with different content, so each encryption derives a one-time key from
 /// a fresh 16-byte salt. This makes the zero nonce safe. The layout is version, key ID, salt,
-/// generation (in version 2), ciphertext and tag (`Specs/Reference/Formats/SealedBody.md`).
+/// generation (in version 2), ciphertext and tag (`Specs/Formats/SealedBody.md`).
 package enum ItemSealer {
     package static let saltCount = 16
     package static let overhead = headerCount + Cipher.tagCount

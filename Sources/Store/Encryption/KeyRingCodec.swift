@@ -26,7 +26,7 @@ private enum KeyRingFormat {
     static let slotsMax = 8
 }
 
-/// The key ring file format (`Specs/Reference/Formats/Keyring.md`).
+/// The key ring file format (`Specs/Formats/Keyring.md`).
 extension SealedKeyRing {
     /// Returns the contents of the key ring file. `nonce` must be 12 fresh random bytes.
     package func encoded(nonce: [UInt8]) -> [UInt8] {

@@ -1,7 +1,7 @@
 package import Primitives
 
 // The messages with which nodes synchronise the cluster key ring
-// (`Specs/Reference/Formats/Keyring.md`). Each carries complete state, so loss, delay and
+// (`Specs/Formats/Keyring.md`). Each carries complete state, so loss, delay and
 // duplication are harmless.
 
 /// The contents of a cluster key ring, for a node that joins or lacks an epoch.

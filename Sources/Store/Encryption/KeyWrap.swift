@@ -32,7 +32,7 @@ package struct WrappedHeader: Equatable, Sendable {
         self.wrapEpoch = wrapEpoch
     }
 
-    /// Reads the header of a wrapped key (`Specs/Reference/Formats/SealedBody.md`).
+    /// Reads the header of a wrapped key (`Specs/Formats/SealedBody.md`).
     package init(of wrapped: ArraySlice<UInt8>) throws(SealError) {
         guard wrapped.count >= WrappedHeader.count + Cipher.tagCount else {
             throw .malformed("the wrapped key is too short (\(wrapped.count) bytes)")

@@ -47,7 +47,7 @@ package struct KeyRingEnvelope: Sendable {
     }
 }
 
-/// A set of keys stored in a file that a root key decrypts (`Specs/Reference/Formats/Keyring.md`).
+/// A set of keys stored in a file that a root key decrypts (`Specs/Formats/Keyring.md`).
 ///
 /// A key ring is a value. Each change returns the next generation, which takes effect once the
 /// caller has written it to disk.

@@ -11,7 +11,7 @@ internal import Synchronization
 /// The node key ring states that the seal must exist, and the log database stores the seal's
 /// version. Until the key ring requires the seal, it is kept only in memory.
 ///
-/// - SeeAlso: `Specs/Reference/Formats/DataDirectory.md`
+/// - SeeAlso: `Specs/Formats/DataDirectory.md`
 package final class DirectorySeal: Sendable {
     /// A file whose hash the seal stores.
     package enum File: String, CaseIterable, Sendable {

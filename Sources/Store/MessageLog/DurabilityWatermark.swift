@@ -98,7 +98,7 @@ extension MessageLog {
 
 /// The codec for a watermark file, which has two slots of equal size that are written alternately.
 ///
-/// See `Specs/Reference/Formats/Watermark.md`.
+/// See `Specs/Formats/Watermark.md`.
 package enum WatermarkCodec {
     private static let magic = Array("WBLMARK1".utf8)
     private static let headerCount = 8 + 8 + 8 + 4 + 4

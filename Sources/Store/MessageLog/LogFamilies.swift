@@ -14,7 +14,7 @@ package enum LogFamilies {
     package static let all = [records, meta, snapshots]
 }
 
-/// The keys of the `log` database (`Specs/Reference/Formats/LogRecord.md`). They are big-endian, so
+/// The keys of the `log` database (`Specs/Formats/LogRecord.md`). They are big-endian, so
 /// key order is log order within a partition.
 enum LogKeys {
     static let recordKeyCount = 10

@@ -22,7 +22,7 @@ package enum RecordKind: UInt8, Sendable, CaseIterable {
 /// The plaintext part of a log entry. It has 64 bytes, is identical on every replica and is
 /// covered by the hash chain.
 ///
-/// See `Specs/Reference/Formats/LogRecord.md`.
+/// See `Specs/Formats/LogRecord.md`.
 package struct RecordHeader: Hashable, Sendable {
     package static let count = 64
     static let version: UInt8 = 2

@@ -7,7 +7,7 @@ package protocol RowValue: Sendable {
 }
 
 /// A structured row value whose encoding starts with a version. See
-/// `Specs/Reference/Formats/Keyspace.md`.
+/// `Specs/Formats/Keyspace.md`.
 package protocol Row: RowValue, Versioned {
     /// The approximate encoded size in bytes, which avoids reallocations for a large row.
     var sizeHint: Int { get }

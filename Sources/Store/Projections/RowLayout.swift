@@ -11,7 +11,7 @@ package struct RowLayout: Hashable, Sendable, CustomStringConvertible {
     /// The layout of the current release.
     ///
     /// Increase it, together with the feature level, when the same facts produce different rows or
-    /// keys. `Specs/Reference/Formats/Keyspace.md` lists the versions.
+    /// keys. `Specs/Formats/Keyspace.md` lists the versions.
     package static let current = first
     /// The pseudo-layout of a generation that no release may continue, for example because a
     /// downloaded Raft snapshot is still being loaded into it.

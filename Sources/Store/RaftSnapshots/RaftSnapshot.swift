@@ -9,7 +9,7 @@ package import Projections
 /// can be verified on its own, wherever it comes from.
 ///
 /// - SeeAlso: Ongaro, "Consensus: Bridging Theory and Practice", chapter 5, and
-///   `Specs/Reference/Formats/RaftSnapshot.md`.
+///   `Specs/Formats/RaftSnapshot.md`.
 package struct RaftSnapshot: Versioned {
     /// The maximum number of chunks, which limits a partition to about 512 GiB of rows.
     package static let chunksMax = 1 << 21

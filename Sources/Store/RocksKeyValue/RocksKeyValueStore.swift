@@ -2,7 +2,7 @@ import CRocksDB
 package import KeyValue
 
 /// The on-disk `KeyValueStore`: RocksDB with every file encrypted
-/// (`Specs/Reference/Formats/EncryptedFile.md`).
+/// (`Specs/Formats/EncryptedFile.md`).
 ///
 /// A node has three: the log database, with a write-ahead log and synced batches, and the state
 /// store and the search index, without one. Calls block on disk I/O and may be made from any thread.

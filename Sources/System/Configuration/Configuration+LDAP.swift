@@ -32,7 +32,7 @@ extension ConfigurationSchema {
         documentation: """
             LDAP authentication, for example with OpenLDAP or Active Directory. Users log in
             with their LDAP username and password, and the server creates their account at the
-            first login. For examples, see `warbler guide ConfigureLDAP`.
+            first login. For examples, see `warbler guide SignIn#configure-ldap`.
             """,
         settings: [
             .texts(
@@ -132,7 +132,8 @@ extension ConfigurationSchema {
                 \.ldap.regionAttribute,
                 """
                 The attribute that names the region of a new account. Without a value, the account
-                belongs to the region of the node that creates it. See `warbler guide SetUpRegions`.
+                belongs to the region of the node that creates it. See
+                `warbler guide Regions#choose-the-region-of-an-account`.
                 """,
                 check: checkAttribute
             ),
@@ -152,7 +153,8 @@ extension ConfigurationSchema {
                 """
                 The LDAP search filter for groups, for example (objectClass=groupOfNames). If it
                 is set, the LDAP sync copies these groups with their members, and creates an
-                account for every user who matches `filter`. See `warbler guide SyncGroups`.
+                account for every user who matches `filter`. See
+                `warbler guide Groups#sync-groups-from-ldap`.
                 """
             ),
             .optionalText(

@@ -25,7 +25,7 @@ extension ConfigurationSchema {
         name: "login",
         documentation: """
             The policies for single sign-on (SSO), login redirects and app passwords. For
-            examples, see `warbler guide RestrictLogins`.
+            examples, see `warbler guide SignIn#restrict-logins`.
             """,
         settings: [
             .flag(

@@ -46,7 +46,7 @@ extension ConfigurationSchema {
             PUBLIC_BASE_URL/_matrix/client/unstable/warbler/callback/IDP_ID
           Back-channel logout URI:
             PUBLIC_BASE_URL/_matrix/client/unstable/warbler/logout/IDP_ID
-        For examples, see `warbler guide ConfigureOIDC`.
+        For examples, see `warbler guide SignIn#configure-oidc`.
         """,
         [
             .text(
@@ -135,7 +135,8 @@ extension ConfigurationSchema {
                 \.regionClaim,
                 """
                 The claim that names the region of a new account. Without a value, the account
-                belongs to the region of the node that creates it. See `warbler guide SetUpRegions`.
+                belongs to the region of the node that creates it. See
+                `warbler guide Regions#choose-the-region-of-an-account`.
                 """
             ),
             .text("groups_claim", \.groupsClaim, "The claim that lists the user's groups."),
@@ -144,7 +145,7 @@ extension ConfigurationSchema {
                 \.syncsGroups,
                 """
                 Creates a group for each value of `groups_claim`, and updates a user's groups at
-                each login. See `warbler guide SyncGroups`.
+                each login. See `warbler guide Groups#sync-groups-from-oidc`.
                 """
             ),
             .texts(
@@ -204,7 +205,7 @@ extension ConfigurationSchema {
                 """
                 Links each user that SCIM provisions to this provider. The SCIM attribute
                 `externalId` must have the same value as `subject_claim`. Only one provider can
-                have this setting. See `warbler guide ProvisionWithSCIM`.
+                have this setting. See `warbler guide Groups#provision-with-scim`.
                 """
             ),
             .flag(

@@ -154,7 +154,7 @@ extension ConfigurationSchema {
                 Enables previews of links. The server then fetches public web pages at the request
                 of users, so it learns those URLs, and the websites learn the server's address.
                 The node does not start without `xmllint` and a working sandbox. See
-                `warbler guide EnableURLPreviews`.
+                `warbler guide Clients#enable-url-previews`.
                 """
             ),
             .text(
@@ -197,7 +197,7 @@ extension ConfigurationSchema {
                 The memory budget for the caches of database blocks, messages, rooms, accounts and
                 unread counts. The caches use this memory only as they fill. With null, the budget
                 is three eighths of the memory of the machine or container, and at most 1 GiB
-                (`warbler guide Resources`).
+                (`warbler guide Install#resources-threads-caches-and-connections`).
                 """
             ),
             .optionalBytes(

@@ -287,7 +287,7 @@ package enum ConfigurationSchema {
                 """
                 The number of CPU cores for which the node sizes its thread pools. With null, the
                 node uses its CPU affinity and the CPU quota of its container or service, up to 64
-                cores (`warbler guide Resources`).
+                cores (`warbler guide Install#resources-threads-caches-and-connections`).
                 """
             ),
         ]

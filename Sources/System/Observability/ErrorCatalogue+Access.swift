@@ -15,7 +15,7 @@ extension ErrorCatalogue {
             """
             Run `warbler access explain USER COMMAND` with your user name to see why the command \
             is denied. Ask an owner to run the command, or to give you another role with \
-            `warbler role assign USER ROLE`. See `warbler guide ManageRoles`.
+            `warbler role assign USER ROLE`. See `warbler guide Roles#assign-a-role`.
             """
         ),
         Entry(
@@ -30,7 +30,7 @@ extension ErrorCatalogue {
             Run `warbler config check FILE`, which tests the connection with the `ldap` settings \
             in the configuration file. If the fault is in the LDAP server or the network, logins \
             resume automatically when it is corrected. If you change the settings, restart every \
-            node. See `warbler guide ConfigureLDAP`.
+            node. See `warbler guide SignIn#configure-ldap`.
             """
         ),
         Entry(
@@ -44,7 +44,8 @@ extension ErrorCatalogue {
             """
             Run `warbler ldap check` to list the missing users. Check `ldap.base`, `ldap.filter` \
             and the permissions of `ldap.bind_dn`. If the users were removed intentionally, run \
-            `warbler ldap confirm` to lock their accounts. See `warbler guide ConfigureLDAP`.
+            `warbler ldap confirm` to lock their accounts. See \
+            `warbler guide SignIn#configure-ldap`.
             """
         ),
         Entry(
@@ -58,7 +59,7 @@ extension ErrorCatalogue {
             """,
             """
             Check the provider, the network and the provider's entry in `oidc_providers`. \
-            Revalidation resumes automatically. See `warbler guide ConfigureOIDC`.
+            Revalidation resumes automatically. See `warbler guide SignIn#configure-oidc`.
             """
         ),
         Entry(
@@ -90,7 +91,7 @@ extension ErrorCatalogue {
             and then `warbler audit verify DIR --witness WITNESS-DIR` to find the first entry that \
             differs. If a restore explains the difference, move the witness directory elsewhere to \
             reset it. Otherwise, treat the server as compromised. See \
-            `warbler guide ExportAuditLog`.
+            `warbler guide AuditLog#verify-an-export`.
             """
         ),
         Entry(
@@ -108,7 +109,7 @@ extension ErrorCatalogue {
             `warbler cluster remove NAME` and add a clean machine. With fewer nodes, run \
             `warbler audit export DIR` on each node and \
             `warbler audit verify DIR --checkpoint FILE` with a checkpoint that you saved \
-            earlier, to find the correct copy. See `warbler guide ExportAuditLog`.
+            earlier, to find the correct copy. See `warbler guide AuditLog#verify-an-export`.
             """
         ),
         Entry(
@@ -135,7 +136,7 @@ extension ErrorCatalogue {
             """
             Check the syslog receiver and the settings `logging.syslog_host`, \
             `logging.syslog_port`, `logging.syslog_ca_file` and \
-            `logging.syslog_client_certificate_file`. See `warbler guide CollectLogs`.
+            `logging.syslog_client_certificate_file`. See `warbler guide Monitor#collect-logs`.
             """
         ),
         Entry(
@@ -150,7 +151,8 @@ extension ErrorCatalogue {
             Run `warbler audit status` to see the error and the last delivered entry. Check the \
             syslog receiver and the settings `audit.syslog_host`, `audit.syslog_port`, \
             `audit.syslog_ca_file` and `audit.syslog_client_certificate_file`. If you change the \
-            settings, restart every node. See `warbler guide ExportAuditLog`.
+            settings, restart every node. See \
+            `warbler guide AuditLog#forward-the-audit-log-to-syslog`.
             """
         ),
     ]

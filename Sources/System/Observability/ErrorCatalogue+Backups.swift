@@ -15,7 +15,7 @@ extension ErrorCatalogue {
             """
             Check that the bucket exists, and that the credentials can list, read, write and delete \
             its objects. Correct the credentials with `rclone config`, and then run \
-            `warbler media store add TARGET`. See `warbler guide UseMediaStore`.
+            `warbler media store add TARGET`. See `warbler guide Disk#use-a-media-store`.
             """
         ),
         Entry(
@@ -30,8 +30,9 @@ extension ErrorCatalogue {
             Run `warbler backup status` to see the error and the latest time that can be restored. \
             If the target is unreachable, full or read-only, correct the problem; the backup \
             resumes automatically. If the target contains newer data that the server has lost \
-            unintentionally, restore from the target (`warbler guide DisasterRecovery`). Otherwise, \
-            run `warbler backup start TARGET` with an empty target. See `warbler guide BackUp`.
+            unintentionally, restore from the target (`warbler guide Restore`). Otherwise, \
+            run `warbler backup start TARGET` with an empty target. See \
+            `warbler guide BackUp#if-it-fails`.
             """
         ),
         Entry(
@@ -62,7 +63,7 @@ extension ErrorCatalogue {
             damaged files by itself, and then repeats the drill. If the drill still fails, start a \
             new backup with `warbler backup start NEW-TARGET`, and test it with \
             `warbler backup drill NEW-TARGET`. Keep the old backup, because it may still restore \
-            to an earlier time. See `warbler guide BackUp`.
+            to an earlier time. See `warbler guide BackUp#check-backups`.
             """
         ),
         Entry(
@@ -144,7 +145,7 @@ extension ErrorCatalogue {
             `warbler setup --restore RECOVERY-FILE --from SOURCE`. Check a snapshot with \
             `warbler snapshot check FILE`, or a backup with `warbler backup verify`. If it is \
             corrupt, use another copy. If the message lists lost data, `--accept-loss` restores \
-            the remaining data. See `warbler guide DisasterRecovery`.
+            the remaining data. See `warbler guide Restore#restore-a-damaged-backup`.
             """
         ),
         Entry(
@@ -177,7 +178,7 @@ extension ErrorCatalogue {
             """
             Give the time in UTC, for example `--to '2026-12-24 17:30'`. `warbler backup verify` \
             shows the latest time that can be restored. To restore to the latest time, omit \
-            `--to`. See `warbler guide DisasterRecovery`.
+            `--to`. See `warbler guide Restore#restore-to-a-point-in-time`.
             """
         ),
         Entry(

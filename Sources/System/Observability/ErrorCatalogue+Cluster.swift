@@ -20,7 +20,7 @@ extension ErrorCatalogue {
             that are down. Service resumes automatically. If the address of a node has changed, \
             run `warbler cluster address HOST` on that node. If a majority of the nodes is \
             permanently lost and switched off, run `warbler cluster recover` on a remaining node. \
-            See `warbler guide RecoverFromQuorumLoss`.
+            See `warbler guide Failures#recover-from-quorum-loss`.
             """
         ),
         Entry(
@@ -37,7 +37,7 @@ extension ErrorCatalogue {
             Before a recovery, repair the network instead. If the other nodes are switched off, \
             restore the newer backup, or repeat the command with --force to accept the loss. \
             After a recovery, stop the nodes of one cluster and add them to the other \
-            cluster as new nodes. See `warbler guide RecoverFromQuorumLoss`.
+            cluster as new nodes. See `warbler guide Failures#recover-from-quorum-loss`.
             """
         ),
         Entry(
@@ -53,7 +53,8 @@ extension ErrorCatalogue {
             On the other node, run `warbler cluster recover` to see up to which time its data is \
             complete. Then confirm the recovery as the command describes. After the recovery, delete \
             the data on this machine with `warbler setup --uninstall --purge`, and add the machine \
-            again with `warbler cluster add NAME`. See `warbler guide RecoverFromQuorumLoss`.
+            again with `warbler cluster add NAME`. See \
+            `warbler guide Failures#recover-from-quorum-loss`.
             """
         ),
         Entry(
@@ -68,7 +69,7 @@ extension ErrorCatalogue {
             Run `warbler cluster status` to see the region and zone of each node. A node reports \
             `cluster.region` and `cluster.zone` a few seconds after it starts. Add the missing \
             nodes, or choose another policy with `warbler cluster placement`. See \
-            `warbler guide SetUpRegions`.
+            `warbler guide Regions#set-the-placement-policy`.
             """
         ),
         Entry(
@@ -113,7 +114,7 @@ extension ErrorCatalogue {
             When you add the second node of a cluster, specify the address of the existing node: \
             `warbler cluster add NAME --address HOST`. To change the address of a cluster member, \
             run `warbler cluster address HOST` on that member. See \
-            `warbler guide AddOrRemoveNodes`.
+            `warbler guide Nodes#change-the-address-of-a-node`.
             """
         ),
         Entry(
@@ -185,7 +186,7 @@ extension ErrorCatalogue {
             If the token is no longer valid, create a new one with `warbler cluster add NAME` on \
             a member. If the cluster cannot connect to this machine, open the port that the \
             message names, or add `--address HOST` to the join command. Otherwise, run \
-            `warbler cluster status` on a member. See `warbler guide AddOrRemoveNodes`.
+            `warbler cluster status` on a member. See `warbler guide Nodes#add-a-node`.
             """
         ),
         Entry(

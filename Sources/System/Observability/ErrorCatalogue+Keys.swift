@@ -18,8 +18,8 @@ extension ErrorCatalogue {
             `keys.command` or `keys.variable`. Correct the setting, or restore the root key from \
             your copy, and start the node. Generate a new key (`openssl rand -hex 32`) only for a \
             new, empty data directory, because a new key cannot decrypt existing data. If the key \
-            is lost, replace the node (`warbler guide ReplaceFailedNode`) or restore a backup \
-            (`warbler guide DisasterRecovery`).
+            is lost, replace the node (`warbler guide Nodes#replace-a-failed-node`) or restore a \
+            backup (`warbler guide Restore`).
             """
         ),
         Entry(
@@ -37,8 +37,9 @@ extension ErrorCatalogue {
             Run `chmod 600 FILE` and `chown USER FILE`, where FILE is the value of `keys.path` and \
             USER runs the server. For a Kubernetes Secret, set `defaultMode: 0440` on the volume \
             and `fsGroup` on the pod. Then start the node. If another user may have read the key, \
-            follow `warbler guide RotateKeys` to create a new data directory with a new root key. \
-            Do not overwrite the key file, because a new key cannot decrypt the existing data.
+            follow `warbler guide Incidents#replace-a-root-key` to create a new data directory \
+            with a new root key. Do not overwrite the key file, because a new key cannot decrypt \
+            the existing data.
             """
         ),
         Entry(
@@ -53,7 +54,8 @@ extension ErrorCatalogue {
             """
             Move the key file to another file system and update `keys.path`. Alternatively, set \
             `keys.provider` to `exec` and set `keys.command` to a command that fetches the key \
-            from a secret manager. Then restart the node. See `warbler guide HardenServer`.
+            from a secret manager. Then restart the node. See \
+            `warbler guide Security#move-the-root-key`.
             """
         ),
         Entry(
@@ -72,8 +74,8 @@ extension ErrorCatalogue {
             the `state` directory, move that directory out of the data directory and start the \
             node, which rebuilds the state store from the log. If the root key is lost, or the \
             message names a file in the `log` directory, replace the node \
-            (`warbler guide ReplaceFailedNode`) or restore a backup \
-            (`warbler guide DisasterRecovery`).
+            (`warbler guide Nodes#replace-a-failed-node`) or restore a backup \
+            (`warbler guide Restore`).
             """
         ),
         Entry(
@@ -103,8 +105,8 @@ extension ErrorCatalogue {
             """
             Restore the newest copies of `keys/KEYRING` and `keys/CLUSTER-KEYRING` in the data \
             directory, and start the node. If you have no newer copies, replace the node \
-            (`warbler guide ReplaceFailedNode`) or restore a backup \
-            (`warbler guide DisasterRecovery`).
+            (`warbler guide Nodes#replace-a-failed-node`) or restore a backup \
+            (`warbler guide Restore`).
             """
         ),
         Entry(
@@ -133,7 +135,7 @@ extension ErrorCatalogue {
             Correct the error in the `reason` field of the log message. Usually the disk is full, \
             or the `keys` directory in the data directory is not writable. Run \
             `warbler keys status` to see when the erasure is complete. See \
-            `warbler guide EraseUserData`.
+            `warbler guide Retention#erase-user-data`.
             """
         ),
         Entry(
@@ -148,8 +150,8 @@ extension ErrorCatalogue {
             """
             Check the disk with `dmesg` and `smartctl`. Restore the file from a recent copy of \
             the `keys` directory in this node's data directory. If you have no copy, replace the \
-            node (`warbler guide ReplaceFailedNode`) or restore a backup \
-            (`warbler guide DisasterRecovery`).
+            node (`warbler guide Nodes#replace-a-failed-node`) or restore a backup \
+            (`warbler guide Restore`).
             """
         ),
         Entry(
@@ -163,8 +165,8 @@ extension ErrorCatalogue {
             """
             Restore the newest copy of the key ring that the message names. Key rings are in the \
             `keys` directory in the data directory. If you have no newer copy, replace the node \
-            (`warbler guide ReplaceFailedNode`) or restore a backup \
-            (`warbler guide DisasterRecovery`).
+            (`warbler guide Nodes#replace-a-failed-node`) or restore a backup \
+            (`warbler guide Restore`).
             """
         ),
         Entry(
@@ -182,8 +184,8 @@ extension ErrorCatalogue {
             node with that key ring, or use an empty data directory. If a key ring is missing, \
             restore `keys/KEYRING` and `keys/CLUSTER-KEYRING` from a copy of this node's data \
             directory. A new key ring cannot decrypt existing data. If you have no copy, replace \
-            the node (`warbler guide ReplaceFailedNode`) or restore a backup \
-            (`warbler guide DisasterRecovery`).
+            the node (`warbler guide Nodes#replace-a-failed-node`) or restore a backup \
+            (`warbler guide Restore`).
             """
         ),
         Entry(
@@ -202,7 +204,7 @@ extension ErrorCatalogue {
             rotate`. If there are no such copies, the node keeps using its current key, and a \
             rotation succeeds after the database has rewritten all files of an old key. For any \
             other reason, follow the instruction at the end of the message. See \
-            `warbler guide RotateKeys`.
+            `warbler guide Incidents#rotate-keys`.
             """
         ),
         Entry(
@@ -229,8 +231,8 @@ extension ErrorCatalogue {
             """,
             """
             Restore `keys/CLUSTER-KEYRING` from a copy of this node's data directory. If you have \
-            no copy, replace the node (`warbler guide ReplaceFailedNode`) or restore a backup \
-            (`warbler guide DisasterRecovery`).
+            no copy, replace the node (`warbler guide Nodes#replace-a-failed-node`) or restore a \
+            backup (`warbler guide Restore`).
             """
         ),
     ]

@@ -30,8 +30,8 @@ extension ErrorCatalogue {
             """,
             """
             If the directory should contain data, mount its disk and start the node. If the data \
-            is lost, replace the node (`warbler guide ReplaceFailedNode`) or restore a backup \
-            (`warbler guide DisasterRecovery`). To create a new, empty server deliberately, run \
+            is lost, replace the node (`warbler guide Nodes#replace-a-failed-node`) or restore a \
+            backup (`warbler guide Restore`). To create a new, empty server deliberately, run \
             `warblerd --init` with the node's configuration file, as the user that runs the node.
             """
         ),
@@ -92,7 +92,7 @@ extension ErrorCatalogue {
             Check the installed release with `warblerd --version`. Install the release that the \
             other nodes run, or that last ran on this data directory, and start the node. After \
             finalization, only a restore from a backup can return to an earlier release. See \
-            `warbler guide Upgrade`.
+            `warbler guide Upgrade#go-back-after-finalization`.
             """
         ),
         Entry(
@@ -106,7 +106,7 @@ extension ErrorCatalogue {
             """,
             """
             If you do not need the discarded writes, run `warbler setup --uninstall --purge`, and \
-            add the machine as a new node. See `warbler guide RecoverFromRegionLoss`.
+            add the machine as a new node. See `warbler guide Failures#recover-from-region-loss`.
             """
         ),
         Entry(
@@ -121,7 +121,7 @@ extension ErrorCatalogue {
             No action is needed if the removal was intended. To add the machine again, run \
             `warbler cluster add NAME` on a cluster member, and run the printed command on this \
             machine. You do not need to empty the data directory, because joining deletes the data \
-            of a removed node. See `warbler guide AddOrRemoveNodes`.
+            of a removed node. See `warbler guide Nodes#add-a-node`.
             """
         ),
         Entry(
@@ -136,7 +136,7 @@ extension ErrorCatalogue {
             """
             Restore the file from a copy of this node's data directory. If you have no copy, run \
             `warbler cluster remove NAME` on another node, and add this machine again with an \
-            empty data directory. See `warbler guide ReplaceFailedNode`.
+            empty data directory. See `warbler guide Nodes#replace-a-failed-node`.
             """
         ),
         Entry(
@@ -150,8 +150,9 @@ extension ErrorCatalogue {
             """,
             """
             Check who can write to the data volume. If you have the file as the node last wrote \
-            it, put it back. Otherwise, replace the node (`warbler guide ReplaceFailedNode`) or \
-            restore a backup (`warbler guide DisasterRecovery`).
+            it, put it back. Otherwise, replace the node \
+            (`warbler guide Nodes#replace-a-failed-node`) or restore a backup \
+            (`warbler guide Restore`).
             """
         ),
         Entry(
@@ -239,7 +240,7 @@ extension ErrorCatalogue {
             """
             Run `date -u` on every node to find the wrong clock. Synchronise all clocks with NTP, \
             for example with `timedatectl set-ntp true`. No restart is needed. See \
-            `warbler guide Clocks`.
+            `warbler guide Architecture#clocks`.
             """
         ),
     ]

@@ -20,7 +20,7 @@ extension ErrorCatalogue {
             list the corrupt entries, and restore a backup with `warbler setup --restore \
             RECOVERY-FILE --data NEW-DIR`. If you have no backup, stop the node and run \
             `warbler log accept-loss`, which lets you discard the entries permanently. See \
-            `warbler guide RepairCorruptLog`.
+            `warbler guide Failures#repair-a-corrupt-log`.
             """
         ),
         Entry(
@@ -39,7 +39,7 @@ extension ErrorCatalogue {
             a single node, run `warbler log verify` to list the missing entries, and restore a \
             backup with `warbler setup --restore RECOVERY-FILE --data NEW-DIR`. If you have no \
             backup, stop the node and run `warbler log accept-loss`, which lets you continue \
-            without the entries. See `warbler guide RepairCorruptLog`.
+            without the entries. See `warbler guide Failures#repair-a-corrupt-log`.
             """
         ),
         Entry(
@@ -88,7 +88,7 @@ extension ErrorCatalogue {
             check the log. To continue with the log as it is, run `warbler log accept-loss` and \
             confirm the loss IDs that it lists. The ID `watermark` discards no log entries. If you \
             suspect that entries are missing, restore a backup instead: `warbler setup --restore \
-            RECOVERY-FILE --data NEW-DIR`. See `warbler guide RepairCorruptLog`.
+            RECOVERY-FILE --data NEW-DIR`. See `warbler guide Failures#repair-a-corrupt-log`.
             """
         ),
         Entry(
@@ -119,7 +119,7 @@ extension ErrorCatalogue {
             Run `warbler log verify` to list the loss IDs. Then run \
             `warbler log accept-loss --confirm-loss ID` with all these IDs. The entries are \
             lost permanently, so restore a backup instead if you have one. See \
-            `warbler guide RepairCorruptLog`.
+            `warbler guide Failures#repair-a-corrupt-log`.
             """
         ),
         Entry(
@@ -133,7 +133,7 @@ extension ErrorCatalogue {
             Start this node and the other nodes with `warbler setup`; the repair is automatic. If \
             the other nodes are permanently lost, start this node and run \
             `warbler cluster recover`. If this node cannot start, restore a backup. See \
-            `warbler guide RecoverFromQuorumLoss`.
+            `warbler guide Failures#recover-from-quorum-loss`.
             """
         ),
         Entry(
@@ -157,7 +157,7 @@ extension ErrorCatalogue {
             """,
             """
             Run `df -h`, and free space on the file system that contains the data directory, or \
-            enlarge it. See `warbler guide FreeDiskSpace` for other ways. \
+            enlarge it. See `warbler guide Disk#free-disk-space` for other ways. \
             Writes resume automatically \
             when the free space is 20% above the limit.
             """
@@ -172,7 +172,7 @@ extension ErrorCatalogue {
             """,
             """
             Free space on the file system that contains the data directory immediately, or enlarge \
-            it. See `warbler guide FreeDiskSpace`. Do not delete database files manually. \
+            it. See `warbler guide Disk#free-disk-space`. Do not delete database files manually. \
             Redactions and logouts resume automatically when the free space is 20% above this \
             limit.
             """
@@ -203,7 +203,7 @@ extension ErrorCatalogue {
             """
             Correct the cause that the message names. On Debian, `xmllint` is in the package \
             libxml2-utils. Alternatively, set `media.url_previews` to false. See \
-            `warbler guide EnableURLPreviews`.
+            `warbler guide Clients#enable-url-previews`.
             """
         ),
         Entry(
@@ -218,7 +218,7 @@ extension ErrorCatalogue {
             """
             Check that the path exists and that the user that runs Warbler can write to it. Check \
             the disk with `dmesg` and `smartctl`. Then start the node or repeat the command. If \
-            the disk has failed, see `warbler guide ReplaceFailedNode`.
+            the disk has failed, see `warbler guide Nodes#replace-a-failed-node`.
             """
         ),
         Entry(
@@ -248,7 +248,7 @@ extension ErrorCatalogue {
             The node rebuilds a corrupt state store from the log, and fetches corrupt log entries \
             from other nodes. If a single node still fails, run `warbler log verify`, and restore \
             a backup with `warbler setup --restore RECOVERY-FILE --data NEW-DIR`. See \
-            `warbler guide RepairCorruptLog`.
+            `warbler guide Failures#repair-a-corrupt-log`.
             """
         ),
     ]

@@ -52,7 +52,8 @@ package enum ErrorCatalogue {
             """,
             """
             Correct the errors, and check the result with `warbler config check FILE`. Run that \
-            command as the user that runs the server. See `warbler guide ChangeConfiguration`.
+            command as the user that runs the server. See \
+            `warbler guide Configure#change-the-configuration`.
             """
         ),
         Entry(
@@ -86,7 +87,7 @@ package enum ErrorCatalogue {
             server can read, and that other users cannot read the key. Check the validity period \
             with `openssl x509 -noout -dates -in FILE`. A running node loads corrected files \
             automatically. Start the node if it has exited. See \
-            `warbler guide TLSAndReverseProxy`.
+            `warbler guide Network#terminate-tls-on-the-node`.
             """
         ),
         Entry(
@@ -99,7 +100,7 @@ package enum ErrorCatalogue {
             """
             Run the command with `sudo`, or with `sudo -u USER` as the user that runs the server. \
             To use your own Warbler account instead, run `warbler login SERVER`. See \
-            `warbler guide AdministerRemotely`.
+            `warbler guide Administer#administer-remotely-with-the-cli`.
             """
         ),
         Entry(

@@ -6,7 +6,8 @@ import Synchronization
 /// A request is in exactly one stage at a time. A change of the stage reads the clock and takes the
 /// request's own lock, and allocates nothing.
 package final class RequestTrace: Sendable {
-    /// An activity of a request. `Specs/HowTo/DiagnoseSlowRequests.md` describes each stage.
+    /// An activity of a request. `Specs/Operate/Monitor.md#diagnose-slow-requests` describes each
+    /// stage.
     package enum Stage: Int, Sendable, CaseIterable {
         case admission, queue, handler, barrier, commit, password, external, response
         /// An intended wait, or a wait for the client. It never makes a request slow.

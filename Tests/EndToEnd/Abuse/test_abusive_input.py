@@ -177,7 +177,7 @@ def test_forged_sync_tokens_and_member_events_grant_no_access(context):
 
 
 def _forged(token, index):
-    """Returns `token` with `index` for every partition (Specs/Reference/Formats/StreamToken.md)."""
+    """Returns `token` with `index` for every partition (Specs/Formats/StreamToken.md)."""
     raw = base64.urlsafe_b64decode(token[1:] + "=" * (-len(token[1:]) % 4))
     offset = 1
 

@@ -59,7 +59,7 @@ def test_invitation_without_smtp_survives_a_scanner_and_then_leads_to_the_sign_i
     assert b"already been used" in browser.open(link).body
     browser.fill(user="anna@corp.example", password=PASSWORD)
     assert READY in browser.follow("").body
-    assert "warbler guide SendEmail" in refusal(node, "sign-in-links", "--send")
+    assert "warbler guide Configure#send-email" in refusal(node, "sign-in-links", "--send")
     for path in ("/invite", "/login?client_id=none", f"{PAGES}/continue", f"{PAGES}/confirm?session=none"):
         assert b'<a href="/">' in browser.open(BASE + path).body, path
 

@@ -1,4 +1,4 @@
-"""Tests of Specs/HowTo/RunWarmStandby.md."""
+"""Tests of Specs/Recover/Restore.md#run-a-warm-standby."""
 
 import json
 import time

@@ -1,4 +1,4 @@
-"""`helm upgrade` to another release under load, as Specs/HowTo/InstallOnKubernetes.md describes it."""
+"""`helm upgrade` to another release under load, as Specs/Install/Containers.md#install-on-kubernetes describes it."""
 
 import json
 

@@ -1,6 +1,6 @@
 """A walk through the specification's statements on filters, sliding sync, receipts and unread counts.
 
-Specs/Reference/SyncParameters.md lists what is supported.
+Specs/Reference/MatrixBehaviour.md#sync-parameters lists what is supported.
 """
 
 import itertools

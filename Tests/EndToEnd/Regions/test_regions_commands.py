@@ -72,7 +72,8 @@ def test_status_reports_a_partial_quorum_when_another_region_is_down(context):
         cluster.nodes[name].kill()
     status = cluster.wait_until(lambda status: status["nodes_up"] == "3 of 6", home)
     assert status["quorum"] == "partial: 1 of 9 partitions have no quorum (region us)"
-    assert "warbler guide RecoverFromRegionLoss" in status["next_step"] and not status["placement"]["goal_met"]
+    assert "warbler guide Failures#recover-from-region-loss" in status["next_step"]
+    assert not status["placement"]["goal_met"]
     summary = home.cli("status").stdout
     assert "no quorum for region us" in summary and "quorum lost" not in summary, summary
 

@@ -276,7 +276,7 @@ def test_fenced_region_stops_when_it_returns_and_keeps_its_data(context):
     _wait_until_down(cluster, "us", home)
     _wait_until_down(cluster, "eu", fenced[0])
     assert "No node is in that region" in _refusal(home, "mars")
-    assert "RecoverRegionOffline" in _refusal(fenced[0], "eu")
+    assert "Failures#recover-a-region-offline" in _refusal(fenced[0], "eu")
     assert _recover(home, "us", "--yes")["state"] == "complete"
     abandoned = _send(mei, room)
 
@@ -350,7 +350,8 @@ def test_recovery_survives_a_lost_survivor_a_crash_and_lost_files(context):
     cluster.nodes.pop("eu4").kill()
     cluster.wait_until(lambda status: status["nodes_up"] == "3 of 7" and "Both" not in status["next_step"], home)
     assert "Start eu4" in _refusal(home, "us")
-    assert "RecoverFromRegionLoss" in home.cli("cluster", "remove", "us1", "--yes", "--force", check=False).stderr
+    removal = home.cli("cluster", "remove", "us1", "--yes", "--force", check=False)
+    assert "Failures#recover-from-region-loss" in removal.stderr
     home.cli("cluster", "remove", "eu4", "--yes", "--force")
 
     words = [*home.release.command("warbler"), "cluster", "recover", "--region", "us", "--yes", "--socket", home.socket]

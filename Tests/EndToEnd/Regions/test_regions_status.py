@@ -70,7 +70,7 @@ def test_both_sides_of_a_cut_report_their_queues_and_the_home_region_is_still_ba
     inside = expect(asia, "asia", **WORKING | {"administration": False}, queued_to_device_out=3, local_blocks=2, pending_locks="unknown")
     assert inside["queued_audit_entries"] >= 3 and inside["entries_not_backed_up"] > 0
     text = asia.cli("cluster", "status").stdout
-    assert re.search(r"asia:\s+state +cut_off", text) and "WorkDuringNetworkCut" in text, text
+    assert re.search(r"asia:\s+state +cut_off", text) and "Regions#work-during-a-network-cut" in text, text
 
     # An erasure reads all rooms, so only its first step takes effect during the cut.
     assert "cannot reach" in eu.cli("user", "deactivate", "dora", "--erase", "--yes", check=False).stderr

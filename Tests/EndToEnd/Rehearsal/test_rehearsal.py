@@ -1,4 +1,4 @@
-"""A year in the life of one company, on the Debian packages. Each step follows a page in Specs/HowTo.
+"""A year in the life of one company, on the Debian packages. Each step follows the manual in Specs.
 
 WARBLER_SEED selects the data, the employees and the nodes that fail.
 """
@@ -84,7 +84,7 @@ class Company:
         return check(self.promises, self.employees)
 
     def add_node(self, server):
-        """AddOrRemoveNodes.md"""
+        """Nodes.md"""
         (token,) = re.findall(r"--join (\S+)", self.admin.cli("cluster", "add", server.name).stdout)
         server.install_configuration(self.admin.path(CONFIG).read_text())
         server.cli("setup", "--join", token, "--listen", f"{server.address}:8008")
@@ -119,7 +119,7 @@ class Company:
             assert self.admin.json("backup", "drill", "--recovery-file", file)["messages_decrypted"]
 
     def connect_directory(self):
-        """ProvisionWithSCIM.md"""
+        """Groups.md#provision-with-scim"""
         token = self.admin.json("token", "create", "directory", "--role", "scim", "--lifetime", "1y", "--user", "anna")
         self.scim_token = token["token"]
 
@@ -145,7 +145,7 @@ class Company:
         self.promises.revoke_token(f"the bridge before {reason}", registration["as_token"])
 
     def recover_exposed_accounts(self, employees, reason):
-        """RespondToStolenNode.md, "Replace the passwords". `employees` have not changed their passwords."""
+        """Incidents.md#replace-the-passwords. `employees` have not changed their passwords."""
         # Wrong passwords for many accounts would look like an attack.
         self.promises.revoke_password(f"a password before {reason}", employees[0].user, employees[0].password)
         self.admin.cli("user", "recover", "anna")
@@ -156,7 +156,7 @@ class Company:
         assert not self.admin.json("user", "list", "--exposed")["users"]
 
     def replace_integration_tokens(self):
-        """AddBridge.md, "Replace the tokens", and a new token for SCIM."""
+        """Bridges.md#change-the-registration-or-replace-the-tokens, and a new token for SCIM."""
         self.bridge.process.kill()
         self.bridge.process.wait()
         tokens = {name: secrets.token_hex(32) for name in ("as_token", "hs_token")}
@@ -197,7 +197,7 @@ class Company:
 
 
 def import_synapse(company):
-    """ImportFromSynapse.md"""
+    """ImportAndExport.md#import-from-synapse"""
     synapse, promises = Synapse(company.context).start(), company.promises
     world = populate(synapse)
     founders = [Client.register(synapse.port, name, PASSWORD) for name in ("fay", "gil", "hugo")]
@@ -251,7 +251,7 @@ def grow_to_three_nodes(company):
 
 
 def provision_staff(company):
-    """RollOut.md and ProvisionWithSCIM.md"""
+    """Users.md#import-users-from-a-csv-file and Groups.md#provision-with-scim"""
     admin, hires = company.admin, []
     admin.cli("policy", "set", "network.office_networks", OFFICE)
     company.connect_directory()
@@ -285,7 +285,7 @@ def provision_staff(company):
 
 
 def add_bridge(company):
-    """AddBridge.md"""
+    """Bridges.md#add-a-bridge"""
     ben, context = company.ben, company.context
     company.irc_port, company.bridge = start_irc_server(context), Heisenbridge(context, SERVICES)
     with company.admin.borrowing(company.bridge.registration) as file:
@@ -313,7 +313,7 @@ def add_bridge(company):
 
 
 def add_storage(company):
-    """UseMediaStore.md and ProtectBackups.md"""
+    """Disk.md#use-a-media-store and BackUp.md#protect-backups-from-ransomware"""
     premises = company.premises
     with company.working():
         premises.media.replace_credentials()
@@ -340,7 +340,7 @@ def survive_a_slow_disk(company):
 
 
 def respond_to_a_stolen_node(company):
-    """RespondToStolenNode.md"""
+    """Incidents.md#respond-to-a-stolen-node"""
     premises, stolen = company.premises, company.random.choice(company.nodes)
     company.nodes.remove(stolen)
     admin, victim = company.admin, company.random.choice(company.staff)
@@ -374,7 +374,7 @@ def respond_to_a_stolen_node(company):
 
 
 def restart_each_node(company):
-    """ChangeConfiguration.md"""
+    """Configure.md#change-the-configuration"""
     with company.working():
         for node in company.random.sample(company.nodes, 3):
             process = node.shell("systemctl show --property=MainPID warbler")
@@ -389,7 +389,7 @@ def restart_each_node(company):
 
 
 def erase_under_a_legal_hold(company):
-    """PlaceLegalHold.md and EraseUserData.md"""
+    """Retention.md#place-a-legal-hold and Retention.md#erase-user-data"""
     admin, leaver = company.admin, company.dismiss_someone()
     with company.working():
         admin.cli("hold", "place", leaver.team)
@@ -440,7 +440,7 @@ def suffer_ransomware(company):
 
 
 def restore_after_the_attack(company):
-    """ProtectBackups.md, "Restore after an attack", and DisasterRecovery.md"""
+    """Restore.md#restore-after-an-attack and Restore.md#restore-the-latest-data"""
     premises, configuration = company.premises, company.admin.path(CONFIG).read_text()
     for node in company.nodes:
         node.cut_power()

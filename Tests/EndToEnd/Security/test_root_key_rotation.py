@@ -23,7 +23,7 @@ def _rotate(node, *more, **options):
     words = ["keys", "rotate", "--root", "--json", "--config", str(node.config), *more]
     output = node.cli(*words, **options).stdout
     rotation = json.loads(output)["rotation"]
-    assert rotation in ("pending", "cancelled") or "RespondToStolenNode" in output
+    assert rotation in ("pending", "cancelled") or "Incidents#respond-to-a-stolen-node" in output
     return rotation
 
 

@@ -177,7 +177,7 @@ def test_recovery_does_not_undo_the_revocations_that_the_survivor_missed(context
         (context.scratch / "backup" / "erased-keys").write_bytes(b"")
         recover.append("--force")
         assert "cannot be used with --force" in survivor.cli(*recover, "--keep-sessions", check=False).stderr
-    assert "warbler guide AdmitClients" in survivor.cli(*recover, timeout=120).stdout
+    assert "warbler guide Restore#admit-clients" in survivor.cli(*recover, timeout=120).stdout
     assert _keys(survivor)["compromised_generations"] == 0
     assert "leaked" not in survivor.cli("cluster", "token", "list").stdout
     assert refusal(Client.login, survivor.port, bert.user).status == 403

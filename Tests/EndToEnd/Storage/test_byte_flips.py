@@ -32,7 +32,7 @@ FAILURES_MAX = 40
 CODE = re.compile(r"\bE-(?!KEY-003)[A-Z]+-\w+")
 SETTINGS = {"partitions": {"count": 4}, "logging": {"level": "info"}}
 #: A table block has 8 KiB, and a log record has at least 96 bytes
-#: (Specs/Reference/Formats/LogRecord.md).
+#: (Specs/Formats/LogRecord.md).
 RECORDS_PER_TABLE_BLOCK = 8_192 // 96 + 1
 CORRUPT_STATUS = 2
 #: Presence is not stored, and depends on the timing of the requests.

@@ -1,4 +1,4 @@
-"""Reads and writes archives as Specs/Reference/Formats/Archive.md describes them.
+"""Reads and writes archives as Specs/Formats/Archive.md describes them.
 
 A record is a dictionary. A `media` record also has its content under the key `data`.
 """

@@ -1,4 +1,4 @@
-"""An independent implementation of content decryption, based only on Specs/Reference/Formats.
+"""An independent implementation of content decryption, based only on Specs/Formats.
 
 It models an attacker who has the whole data directory, both generations of the key rings and the root key. The attacker
 searches every byte of every decrypted file for keys: live rows, overwritten rows, log entries and logs that have not
@@ -97,7 +97,7 @@ def bodies(opened, event_id):
 
 
 def open_body(sealed, room_key, user_key, room, event_id, kind, generation=None):
-    """Returns the decrypted content of an event (Specs/Reference/Formats/SealedBody.md), or None. `generation` is the
+    """Returns the decrypted content of an event (Specs/Formats/SealedBody.md), or None. `generation` is the
     secret of the server key generation that the header names.
     """
     if generation:

@@ -1,4 +1,4 @@
-"""An independent search for event content on disk, based only on Specs/Reference/Formats and RocksDB's file formats.
+"""An independent search for event content on disk, based only on Specs/Formats and RocksDB's file formats.
 
 It models an attacker who has all keys. It reads the files instead of the databases, so it also sees overwritten rows,
 rows below a range deletion, and files that no database or manifest lists. It does not parse rows or log entries: it
@@ -139,7 +139,7 @@ def _recovery_seed(text):
 
 
 def _frames(archive, seed):
-    """Yields the decrypted frames of a backup object (Specs/Reference/Formats/Snapshot.md)."""
+    """Yields the decrypted frames of a backup object (Specs/Formats/Snapshot.md)."""
     reader = _Reader(archive)
     key = _archive_key(seed, info=reader.take(18), encapsulated=reader.take(1_120))
     reader.take(reader.number(1))

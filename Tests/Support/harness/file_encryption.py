@@ -1,4 +1,4 @@
-"""An independent implementation of file decryption, based only on Specs/Reference/Formats.
+"""An independent implementation of file decryption, based only on Specs/Formats.
 
 It models an attacker who stole a stopped node's disk and root key but has no room key or user key. That attacker can
 remove the file encryption but not the content encryption.
@@ -63,7 +63,7 @@ class _Reader:
 
 
 class _Ring:
-    """A decrypted key ring of a node or of the cluster (Specs/Reference/Formats/Keyring.md)."""
+    """A decrypted key ring of a node or of the cluster (Specs/Formats/Keyring.md)."""
 
     NODE, CLUSTER = 1, 2
 
@@ -172,7 +172,7 @@ def frames(data):
 
 
 def open_file(path, keys):
-    """Decrypts a database file (Specs/Reference/Formats/EncryptedFile.md). Returns None for other files."""
+    """Decrypts a database file (Specs/Formats/EncryptedFile.md). Returns None for other files."""
     data = written(path)
     if len(data) < HEADER_BYTES or data[:8] != MAGIC:
         return None

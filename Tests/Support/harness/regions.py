@@ -106,7 +106,7 @@ class RegionalCluster(Cluster):
         return status
 
     def partition_of(self, room):
-        """Returns the partition of a room, as defined in Specs/Reference/Formats/Keyspace.md."""
+        """Returns the partition of a room, as defined in Specs/Formats/Keyspace.md."""
         value = 0xCBF2_9CE4_8422_2325
         for byte in room.encode():
             value = (value ^ byte) * 0x100_0000_01B3 % 2**64

@@ -1,6 +1,6 @@
 """An attacker who copied a stopped node's data directory and root key, and forges credentials with the server keys.
 
-Specs/Reference/Formats/AccessToken.md describes the credentials.
+Specs/Formats/AccessToken.md describes the credentials.
 
     thief = Thief(context, node)
     assert not thief.can_sign_in(other.port, "@olga:example.org")

@@ -1,6 +1,6 @@
 """A parser for the WAL files of the Raft log, which finds the log entries that a corrupt byte can destroy.
 
-It is based on `Specs/Reference/Formats` and RocksDB's `log_format.h`. Blocks of 32 KiB contain fragments of write
+It is based on `Specs/Formats` and RocksDB's `log_format.h`. Blocks of 32 KiB contain fragments of write
 batches, and a batch contains rows. A row in column family 1 is a log entry, keyed by partition and index.
 """
 

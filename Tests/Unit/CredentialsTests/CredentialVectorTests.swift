@@ -8,7 +8,7 @@ import Testing
 /// Known-answer tests for long-lived credentials. A failure means that users would be locked out.
 ///
 /// The vectors were computed with Python's `hmac` module from the definitions in
-/// `Specs/Reference/Formats`, not with the code under test.
+/// `Specs/Formats`, not with the code under test.
 @Suite("Credential test vectors")
 struct CredentialVectorTests {
     private let key = SecretKey((0..<32).map { UInt8($0) })

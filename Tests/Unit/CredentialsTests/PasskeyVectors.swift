@@ -4,7 +4,7 @@ import Testing
 ///
 /// The client data and the layout of the authenticator data come from the Python packages
 /// `soft-webauthn` (ES256) and `fido2`. The keys, the signatures and the encrypted challenges come
-/// from the package `cryptography`, following `Specs/Reference/Formats/AccessToken.md`.
+/// from the package `cryptography`, following `Specs/Formats/AccessToken.md`.
 struct PasskeyVector: Sendable, CustomTestStringConvertible {
     static let registrationChallenge = """
         AQEBAQEBAQEBAQEBarjsqnO0iZsPmW55DEh7xWoFmn2CgoPWuQOUkgSEbyCtdu2e76B_fcgIQzV1dCuD9EVHOB\

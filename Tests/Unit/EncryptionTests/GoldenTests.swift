@@ -2,7 +2,7 @@ import Encryption
 import Primitives
 import Testing
 
-/// Golden bytes produced by an independent implementation of `Specs/Reference/Formats`.
+/// Golden bytes produced by an independent implementation of `Specs/Formats`.
 ///
 /// They must never change, because data encrypted today must still decrypt in ten years. A new
 /// format version gets its own golden value.

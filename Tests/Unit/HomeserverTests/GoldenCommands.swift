@@ -24,7 +24,7 @@ private let phone = AddDevice(
 )
 
 /// A command and its golden bytes, from the kind onwards, as produced by an independent
-/// implementation of `Specs/Reference/Formats/Commands.md`.
+/// implementation of `Specs/Formats/Commands.md`.
 ///
 /// The bytes must never change. A new layout needs a new version with its own golden bytes.
 struct GoldenCommand: Sendable, CustomStringConvertible {

@@ -10,7 +10,7 @@ private let room: RoomID = "!r:t"
 private let time: WallTime = 1_700_000_000_000
 
 /// A fact and its golden bytes, as produced by an independent implementation of
-/// `Specs/Reference/Formats/Facts.md`.
+/// `Specs/Formats/Facts.md`.
 ///
 /// The bytes must never change. A new layout needs a new version with its own golden bytes.
 struct GoldenFact: Sendable, CustomStringConvertible {

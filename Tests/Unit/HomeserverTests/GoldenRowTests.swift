@@ -42,7 +42,7 @@ extension ApprovalRow {
 }
 
 /// Tests that compare rows with golden bytes produced by an independent implementation of
-/// `Specs/Reference/Formats/Keyspace.md`.
+/// `Specs/Formats/Keyspace.md`.
 ///
 /// The bytes must never change. A new row layout needs a new version with its own golden bytes.
 @Suite("Golden rows")

@@ -6,7 +6,7 @@ import Projections
 import TestLiterals
 import Testing
 
-/// Tests of the key layout specified in `Specs/Reference/Formats/Keyspace.md`.
+/// Tests of the key layout specified in `Specs/Formats/Keyspace.md`.
 @Suite("Row key layout")
 struct RowSpaceTests {
     @Test(

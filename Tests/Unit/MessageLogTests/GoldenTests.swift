@@ -3,7 +3,7 @@ import MessageLog
 import Primitives
 import Testing
 
-/// Golden rows produced by an independent implementation of `Specs/Reference/Formats`. They must
+/// Golden rows produced by an independent implementation of `Specs/Formats`. They must
 /// never change; a new format version gets its own golden rows.
 @Suite("Golden rows of the log")
 struct GoldenTests {

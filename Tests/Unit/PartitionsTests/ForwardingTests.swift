@@ -6,7 +6,7 @@ import TestLiterals
 import Testing
 
 /// Tests of the wire format of forwarded commands, as specified in
-/// `Specs/Reference/Formats/Commands.md`.
+/// `Specs/Formats/Commands.md`.
 @Suite("Forwarded commands")
 struct ForwardingTests {
     private func bytes(_ hex: String) -> [UInt8] {

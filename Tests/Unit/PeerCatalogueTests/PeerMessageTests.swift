@@ -17,7 +17,7 @@ import TestLiterals
 import Testing
 
 /// Tests of the wire format of peer messages, as specified in
-/// `Specs/Reference/Formats/PeerMessages.md`.
+/// `Specs/Formats/PeerMessages.md`.
 @Suite("Peer message encoding")
 struct PeerMessageTests {
     /// The golden bytes of each message. Add an entry for every new kind of message.

@@ -5,7 +5,7 @@ import RocksKeyValue
 import Testing
 
 /// Golden bytes produced by an independent implementation of
-/// Specs/Reference/Formats/EncryptedFile.md, with the key of epoch 1 and the store ID of
+/// Specs/Formats/EncryptedFile.md, with the key of epoch 1 and the store ID of
 /// `keyring()`. They must decrypt for as long as version 1 is supported.
 @Suite("Encrypted files of version 1 remain readable")
 struct GoldenTests {

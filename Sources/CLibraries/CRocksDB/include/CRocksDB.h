@@ -1,4 +1,4 @@
-// A C API for RocksDB and its encrypting file system (Specs/Reference/Formats/EncryptedFile.md).
+// A C API for RocksDB and its encrypting file system (Specs/Formats/EncryptedFile.md).
 //
 // Rules of this API:
 // - No call throws, and no input causes an abort. Debian builds RocksDB with assertions enabled, so

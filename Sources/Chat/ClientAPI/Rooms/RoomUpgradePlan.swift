@@ -8,7 +8,7 @@ import RoomEvents
 
 /// The events of the room that replaces an upgraded room.
 ///
-/// `Specs/Reference/RoomUpgrades.md` lists what an upgrade moves.
+/// `Specs/Reference/MatrixBehaviour.md#room-upgrades` lists what an upgrade moves.
 struct RoomUpgradePlan: Sendable {
     static let tombstone: ByteString = "m.room.tombstone"
     /// The types whose event with the empty state key is copied.

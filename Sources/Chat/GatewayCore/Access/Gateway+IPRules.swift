@@ -6,7 +6,8 @@ import Platform
 package import Primitives
 import Queries
 
-/// Enforcement of the IP allowlists and denylists. See `Specs/Explanation/AccessControl.md`.
+/// Enforcement of the IP allowlists and denylists. See
+/// `Specs/Compliance/Security.md#restrict-ip-addresses`.
 extension Gateway {
     /// Returns whether the IP rules allow `address`. The check uses this node's in-memory copy of
     /// the rules, so it is cheap enough for every request.

@@ -8,7 +8,7 @@ package import Primitives
 import Queries
 
 /// The second half of admission, which is the same for every credential. See
-/// `Specs/Explanation/Admission.md`.
+/// `Specs/Development/WritePath.md#request-admission`.
 extension Call {
     /// The caller's network, as the principal of a rate limit.
     package var network: ByteString { gateway.anonymousPrincipal(of: request) }

@@ -17,7 +17,7 @@ final class EmptyServerGuard: Sendable {
         let description = """
             a client presented a token of another installation. If the data volumes are not \
             mounted or were lost, stop all nodes, and mount the volumes or restore a backup \
-            (`warbler guide DisasterRecovery`). If this is a new server, ask the users of the \
+            (`warbler guide Restore`). If this is a new server, ask the users of the \
             earlier server to sign out
             """
     }

@@ -5,7 +5,7 @@ import Primitives
 
 /// The credential that restarts, cancels or sends one delayed event.
 ///
-/// - SeeAlso: `Specs/Reference/Formats/AccessToken.md`.
+/// - SeeAlso: `Specs/Formats/AccessToken.md`.
 struct DelayID {
     /// The session that received a delay ID.
     struct Parent {

@@ -7,7 +7,7 @@ import Synchronization
 
 /// A translator from the tokens of the server that was imported to tokens of this server.
 ///
-/// - SeeAlso: `Specs/Reference/Formats/AccessToken.md`.
+/// - SeeAlso: `Specs/Formats/AccessToken.md`.
 package final class ImportedTokens: Sendable {
     private let reading: ReadService
     /// The tokens that were found. Their number is limited by the import, and they never change.

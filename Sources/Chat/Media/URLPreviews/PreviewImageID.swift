@@ -7,7 +7,7 @@ package import Primitives
 /// The encryption is deterministic. All nodes issue the same ID for a URL on the same day, so that
 /// clients can cache the image.
 ///
-/// - SeeAlso: `Specs/Reference/Formats/PreviewImageID.md`.
+/// - SeeAlso: `Specs/Formats/PreviewImageID.md`.
 package struct PreviewImageID: Sendable {
     private static let version: UInt8 = 1
     /// IDs expire so that they cannot serve as permanent links to content outside the server.

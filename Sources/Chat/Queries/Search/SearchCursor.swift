@@ -50,7 +50,7 @@ struct SearchWatermark: Sendable {
 /// The content of a `next_batch` token. It refers only to replicated rows, so it is valid on every
 /// node, with or without an index. A forged token cannot widen what the reader may see.
 ///
-/// - SeeAlso: `Specs/Reference/Formats/SearchToken.md`.
+/// - SeeAlso: `Specs/Formats/SearchToken.md`.
 struct SearchCursor: Sendable {
     /// The hits from `start` down to `end`, of which earlier pages returned those with a rank of at
     /// least `lastReturned`.

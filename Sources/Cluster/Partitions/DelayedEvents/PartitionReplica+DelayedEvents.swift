@@ -3,7 +3,7 @@ import Primitives
 import Projections
 import Raft
 
-/// Times delayed events on the leader. See `Specs/Explanation/DelayedEvents.md`.
+/// Times delayed events on the leader. See `Specs/Reference/MatrixBehaviour.md#delayed-events`.
 extension PartitionReplica {
     /// Proposes the delayed events whose delay has passed. Returns whether there were any.
     mutating func fireDelayedEvents(

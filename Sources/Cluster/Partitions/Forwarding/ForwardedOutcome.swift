@@ -3,7 +3,7 @@ import MatrixModel
 package import Primitives
 
 /// The outcome of a forwarded command, returned to the gateway that forwarded it. See
-/// `Specs/Reference/Formats/Commands.md`.
+/// `Specs/Formats/Commands.md`.
 package struct ForwardedOutcome: Versioned {
     /// A timestamp at or after that of the command's log entry. The gateway advances its clock past
     /// it before responding.

@@ -2,7 +2,7 @@ package import Homeserver
 package import Primitives
 
 /// A request that a gateway forwards to a partition's leader on another node. See
-/// `Specs/Reference/Formats/Commands.md`.
+/// `Specs/Formats/Commands.md`.
 package struct ForwardedRequest: Versioned {
     /// The command or receipts being forwarded.
     package enum Content: Hashable, Sendable {

@@ -1,7 +1,7 @@
 import Homeserver
 package import Primitives
 
-// The wire encoding of liveness messages. See `Specs/Reference/Formats/PeerMessages.md`.
+// The wire encoding of liveness messages. See `Specs/Formats/PeerMessages.md`.
 
 /// The wire encoding of the liveness messages: support requests, support responses and heartbeats.
 extension SupportRequest: PeerPayload {

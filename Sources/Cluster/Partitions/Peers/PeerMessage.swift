@@ -3,7 +3,7 @@ package import Primitives
 package import Raft
 
 /// A message from one node to another. Any message may be lost, delayed, duplicated or reordered.
-/// See `Specs/Reference/Formats/PeerMessages.md`.
+/// See `Specs/Formats/PeerMessages.md`.
 package enum PeerMessage: Hashable, Sendable {
     /// A Raft message between two replicas of a partition.
     case raft(PartitionID, Message)

@@ -2,7 +2,7 @@ import Glibc
 package import NIOCore
 
 /// The type of a frame. The raw values are part of the wire format and must not change
-/// (`Specs/Reference/Formats/PeerLinks.md`).
+/// (`Specs/Formats/PeerLinks.md`).
 package enum FrameKind: UInt8 {
     case hello = 1
     case welcome = 2

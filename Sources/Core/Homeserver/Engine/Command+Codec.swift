@@ -4,7 +4,7 @@ package import Primitives
 
 /// The binary encoding of a command, used to forward it to a leader on another node.
 ///
-/// Each payload type defines its own layout. See `Specs/Reference/Formats/Commands.md`.
+/// Each payload type defines its own layout. See `Specs/Formats/Commands.md`.
 extension Command {
     package static let version: UInt8 = 1
     /// The maximum length of any list in a command. More items would not fit into one log entry.

@@ -7,7 +7,7 @@ package import Primitives
 /// `decide` runs on the partition's leader. `Command.Action` lists all kinds.
 package protocol CommandPayload: Versioned {
     /// The number that identifies this kind between nodes. It must never change
-    /// (`Specs/Reference/Formats/Commands.md`).
+    /// (`Specs/Formats/Commands.md`).
     static var kind: UInt8 { get }
 
     /// The feature level of the release that added this kind.

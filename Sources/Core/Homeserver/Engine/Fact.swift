@@ -3,7 +3,7 @@ package import Primitives
 /// A domain event: a change that the leader has decided, and that every replica applies identically
 /// and cannot reject.
 ///
-/// The kind numbers never change and are listed in `Specs/Reference/Formats/Facts.md`.
+/// The kind numbers never change and are listed in `Specs/Formats/Facts.md`.
 package enum Fact: Sendable, Hashable {
     // Rooms
     case roomCreated(RoomCreated)

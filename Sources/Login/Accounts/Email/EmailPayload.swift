@@ -2,7 +2,7 @@ package import Encryption
 package import Homeserver
 import Primitives
 
-/// The address and the content of a queued email (`Specs/Reference/Formats/EmailQueue.md`).
+/// The address and the content of a queued email (`Specs/Formats/EmailQueue.md`).
 package struct EmailPayload: Sendable, Hashable {
     private static let version: UInt8 = 1
 

@@ -29,7 +29,7 @@ package struct Mailer: Sendable {
     package func checkAvailable() throws(MatrixError) {
         guard gateway.settings.smtp != nil else {
             throw .invalidParam(
-                "Email is not set up on this node. See `warbler guide SendEmail`."
+                "Email is not set up on this node. See `warbler guide Configure#send-email`."
             )
         }
         guard let level = try? gateway.reading.localIntegrations().featureLevel() else {

@@ -56,7 +56,7 @@ package struct AccountRegions: Sendable {
         else {
             throw MatrixError.invalidParam(
                 "The region \(wanted) cannot have its own accounts. Use the region \(home), or see "
-                    + "`warbler guide SetUpRegions`."
+                    + "`warbler guide Regions#choose-the-region-of-an-account`."
             )
         }
         let view = try await gateway.reading.latest([user])

@@ -9,7 +9,7 @@ import Platform
 import Primitives
 import Queries
 
-/// A verifier of service tokens. See `Specs/Explanation/ServiceTokens.md`.
+/// A verifier of service tokens. See `Specs/Operate/Administer.md#service-tokens`.
 ///
 /// Each request is checked against the latest committed state, so a revocation applies at once on
 /// all nodes. The server stores only a MAC of each token. A restore or a quorum loss recovery ends

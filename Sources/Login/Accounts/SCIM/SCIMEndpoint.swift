@@ -19,7 +19,7 @@ protocol SCIMWriter: Sendable {
 /// The SCIM 2.0 API under `/_warbler/scim/v2`, through which an identity provider manages accounts
 /// and groups.
 ///
-/// - SeeAlso: RFC 7644 and `Specs/Reference/SCIM.md`.
+/// - SeeAlso: RFC 7644 and `Specs/People/Groups.md#scim-attributes-and-rules`.
 package struct SCIMEndpoint: Sendable {
     private static let prefix = "/_warbler/scim/v2"
     /// The size limit of a request, which suffices for a group with 10,000 members.
@@ -283,7 +283,8 @@ extension JSONValue {
 extension MatrixError {
     fileprivate static let wrongSCIMMethod = MatrixError(
         .unrecognized,
-        "This path does not support the method. See `warbler guide SCIM`.",
+        "This path does not support the method. "
+            + "See `warbler guide Groups#scim-attributes-and-rules`.",
         status: 405
     )
 }

@@ -11,7 +11,8 @@ import Primitives
 import Projections
 import Queries
 
-/// The changes of accounts that a SCIM token requests. See `Specs/Reference/SCIM.md`.
+/// The changes of accounts that a SCIM token requests. See
+/// `Specs/People/Groups.md#scim-attributes-and-rules`.
 ///
 /// A change consists of several commands. The attributes are stored last, so a provider that reads
 /// the resource after a failure still finds a difference and repeats its request.

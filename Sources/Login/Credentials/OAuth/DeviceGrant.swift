@@ -6,7 +6,7 @@ package import Primitives
 /// grant (RFC 8628).
 ///
 /// Every node can verify them without stored state, so requesting a code uses no storage. See
-/// `Specs/Reference/Formats/AccessToken.md`.
+/// `Specs/Formats/AccessToken.md`.
 package struct DeviceGrant: Sendable {
     /// The lifetime of a user code or device code, in milliseconds.
     package static let codeLifetime: UInt64 = 10 * minute

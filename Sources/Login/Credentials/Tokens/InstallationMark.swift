@@ -5,7 +5,7 @@ import Primitives
 /// The prefix of a device token's secret, which identifies the installation that issued the token.
 ///
 /// The mark distinguishes a revoked token from a token of a server that has lost its data. The mark
-/// is public and grants no access. See `Specs/Reference/Formats/AccessToken.md`.
+/// is public and grants no access. See `Specs/Formats/AccessToken.md`.
 package struct InstallationMark: Sendable {
     /// The installation that issued a token.
     package enum Issuer: Sendable {

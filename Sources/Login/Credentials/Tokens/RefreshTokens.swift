@@ -11,7 +11,7 @@ package import Primitives
 /// One stored number, the latest generation that the client has used, therefore determines which
 /// tokens are revoked. A refresh can be retried on any node, and a cluster that was restored from a
 /// backup recognises tokens that were issued after the backup. See
-/// `Specs/Reference/Formats/AccessToken.md`.
+/// `Specs/Formats/AccessToken.md`.
 package struct RefreshTokens: Sendable {
     /// The decoded content of a verified token.
     package struct Token: Sendable {

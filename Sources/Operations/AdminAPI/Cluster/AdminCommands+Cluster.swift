@@ -32,7 +32,7 @@ extension AdminCommands {
         guard configuration.cluster.seeds.isEmpty else {
             throw .badArgument(
                 "This cluster takes its members from `cluster.seeds`. Add the address of the new "
-                    + "node to that list (`warbler guide BootstrapWithSeeds`)."
+                    + "node to that list (`warbler guide Containers#form-a-cluster-from-seeds`)."
             )
         }
         let name = request.name
@@ -276,7 +276,8 @@ extension AdminCommands {
                 "Cannot remove node \(found.name): \(losing.count) of \(clusterState.groups.count) partitions "
                     + "would have no quorum. Start the nodes that are down, or add a node first."
                     + (node.topology.isMultiRegion
-                        ? " If a region is lost, see `warbler guide RecoverFromRegionLoss`." : "")
+                        ? " If a region is lost, see "
+                            + "`warbler guide Failures#recover-from-region-loss`." : "")
             )
         }
         if !request.compromised {

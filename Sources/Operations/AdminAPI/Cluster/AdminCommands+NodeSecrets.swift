@@ -39,7 +39,7 @@ extension AdminCommands {
                     nextStep: "Keep a copy of the current root key on another machine. Destroy a "
                         + "replaced key once no node uses it. An attacker who has that key and "
                         + "an earlier copy of the data directory can still act as this node. In "
-                        + "that case, follow `warbler guide RespondToStolenNode`."
+                        + "that case, follow `warbler guide Incidents#respond-to-a-stolen-node`."
                 )
             }
             let installation =

@@ -25,7 +25,7 @@ extension AdminCommands {
             throw AdminFailure(
                 .clusterUpgrade,
                 "Cannot recover a region online, because the last upgrade is not finalized. See "
-                    + "`warbler guide RecoverRegionOffline`."
+                    + "`warbler guide Failures#recover-a-region-offline`."
             )
         }
         let status = try view.clusterStatus()
@@ -59,7 +59,7 @@ extension AdminCommands {
         response.nextStep =
             recovery.phase == .complete
             ? "Repeat any lost legal holds, and then run `warbler retention resume`. To rebuild "
-                + "the region, see `warbler guide RecoverFromRegionLoss`."
+                + "the region, see `warbler guide Failures#recover-from-region-loss`."
             : advice(during: recovery)
         return response
     }
@@ -127,7 +127,7 @@ extension AdminCommands {
     private func failure(
         for obstacle: RegionRecoveryObstacle
     ) -> (failure: AdminFailure, isFinal: Bool) {
-        let offline = "recover offline (`warbler guide RecoverRegionOffline`)."
+        let offline = "recover offline (`warbler guide Failures#recover-a-region-offline`)."
         switch obstacle {
         case .unknownRegion:
             return (.badArgument("No node is in that region. See `warbler cluster status`."), true)

@@ -281,6 +281,6 @@ extension CompromiseAdvice {
             "The TLS key, and the OIDC, LDAP, TURN and other secrets in the configuration.",
             "The audit log's verification key in witnesses and scripts: `warbler audit status`.",
         ],
-        guide: "warbler guide RespondToStolenNode"
+        guide: "warbler guide Incidents#respond-to-a-stolen-node"
     )
 }

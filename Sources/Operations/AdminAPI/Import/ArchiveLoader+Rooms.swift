@@ -57,7 +57,8 @@ extension ArchiveLoader {
         if !gateway.node.map.isShared(gateway.node.partition(of: batch.roomID)) {
             report.add(
                 .notice,
-                "If you add regions, the room's leader can be outside the home region. See `warbler guide MultiRegion`.",
+                "If you add regions, the room's leader can be outside the home region. "
+                    + "See `warbler guide Regions#choose-a-multi-region-topology`.",
                 subject: batch.roomID.raw
             )
         }

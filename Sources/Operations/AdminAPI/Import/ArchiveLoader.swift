@@ -16,7 +16,7 @@ import Projections
 /// It changes nothing until it has validated all accounts. Its memory grows with the number of
 /// accounts, devices, files and rooms, but not with the number of events.
 ///
-/// - SeeAlso: `Specs/Explanation/Import.md`.
+/// - SeeAlso: `Specs/People/ImportAndExport.md#prepare-an-import`.
 final class ArchiveLoader {
     /// The approximate size from which records continue in a new command.
     static let batchBytes = 512 << 10

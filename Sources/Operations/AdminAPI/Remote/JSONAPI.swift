@@ -4,7 +4,7 @@ import MatrixModel
 import Primitives
 
 /// The mapping between admin commands and the HTTP messages of the JSON API. See
-/// `Specs/Reference/AdminAPI.md`.
+/// `Specs/Operate/Administer.md#admin-api`.
 enum JSONAPI {
     static let prefix = "/_warbler/admin/v1/"
 

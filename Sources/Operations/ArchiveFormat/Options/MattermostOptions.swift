@@ -5,7 +5,7 @@ package struct MattermostOptions: ConverterOptions {
     package static let command = CommandConfiguration(
         commandName: "mattermost",
         abstract: "Import the users, teams, channels and messages of a Mattermost bulk export.",
-        discussion: "See `warbler guide ImportFromMattermost`."
+        discussion: "See `warbler guide ImportAndExport#import-from-mattermost`."
     )
 
     @Option(help: ArgumentHelp("The export, as a zip file or a directory.", valueName: "path"))

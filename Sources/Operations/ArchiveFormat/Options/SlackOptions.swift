@@ -5,7 +5,7 @@ package struct SlackOptions: ConverterOptions {
     package static let command = CommandConfiguration(
         commandName: "slack",
         abstract: "Import the users, channels and messages of a Slack export.",
-        discussion: "See `warbler guide ImportFromSlack`."
+        discussion: "See `warbler guide ImportAndExport#import-from-slack`."
     )
 
     @Option(help: ArgumentHelp("The export, as a zip file or a directory.", valueName: "path"))

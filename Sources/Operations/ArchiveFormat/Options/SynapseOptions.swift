@@ -7,7 +7,8 @@ package struct SynapseOptions: ConverterOptions {
         abstract: "Import the accounts, sessions, rooms and files of a Synapse server.",
         discussion: """
             The command reads Synapse's database and media store, and changes neither. Synapse must \
-            be stopped, except for a check or a rehearsal. See `warbler guide ImportFromSynapse`.
+            be stopped, except for a check or a rehearsal. See \
+            `warbler guide ImportAndExport#import-from-synapse`.
             """
     )
 

@@ -6,7 +6,7 @@ import Synchronization
 
 /// The untrusted objects of a media store. Every operation blocks.
 ///
-/// See `Specs/Reference/Formats/MediaStore.md`.
+/// See `Specs/Formats/MediaStore.md`.
 package struct MediaBucket: Sendable {
     private static let marker = "media-store"
     /// Several jobs find an outdated marker at once, and a directory refuses a second writer.

@@ -18,7 +18,7 @@ extension BackupTarget {
     /// The error text for a source that cannot be read as of an earlier time.
     package static let asOfRequirement =
         "--as-of needs an S3 bucket with versioning, reached directly or through an alias; for "
-        + "other storage, see `warbler guide ProtectBackups`"
+        + "other storage, see `warbler guide Restore#restore-after-an-attack`"
 
     /// Whether the storage confirms that it keeps every overwritten file. This sends a request.
     package var keepsVersions: Bool { (try? S3Bucket(storage)?.versioning()) == .enabled }

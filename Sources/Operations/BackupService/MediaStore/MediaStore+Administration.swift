@@ -88,7 +88,7 @@ extension MediaStore {
             throw AdminFailure.badArgument(
                 "Node \(node) has no space for the \(needed >> 20) MiB in the media store. "
                     + "Enlarge its disk, or purge files. If the store is permanently lost, see "
-                    + "`warbler guide UseMediaStore`."
+                    + "`warbler guide Disk#use-a-media-store`."
             )
         }
         var row = old

@@ -70,7 +70,7 @@ extension MediaStore {
         if status.damagedFiles > 0, !status.nodes.contains(where: { $0.reachable == false }) {
             "Objects are missing or corrupt. Run `warbler media store repair`."
         } else if !status.healthy {
-            "Correct the errors that the nodes report. See `warbler guide UseMediaStore`."
+            "Correct the errors that the nodes report. See `warbler guide Disk#use-a-media-store`."
         } else if status.state != .active {
             "Keep all nodes running until the removal is complete."
         } else if status.waitsForBackup {

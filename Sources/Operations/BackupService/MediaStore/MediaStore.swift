@@ -16,7 +16,7 @@ package import Primitives
 import Projections
 
 /// A service that keeps uploaded files in a bucket or a shared directory, and uses the node's disk
-/// as a cache. See `Specs/Reference/Formats/MediaStore.md`.
+/// as a cache. See `Specs/Formats/MediaStore.md`.
 ///
 /// `@unchecked Sendable`: `offloader` and `movingBack` are each accessed by only one job.
 package final class MediaStore: OffloadedBlobs, @unchecked Sendable {

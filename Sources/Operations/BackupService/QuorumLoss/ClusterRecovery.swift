@@ -37,7 +37,7 @@ package struct ClusterRecovery: Sendable {
         "The server keys will be replaced, which ends all sessions. "
     private static let replacedNotice =
         "The server keys were replaced, and all sessions have ended. Continue with "
-        + "`warbler guide RespondToStolenNode`."
+        + "`warbler guide Incidents#respond-to-a-stolen-node`."
     private static let signOutNotice =
         "All users will be signed out, and clients will be refused until you admit them. "
     private static let keepNotice = "Users will stay signed in, even if their sign-out was lost. "
@@ -305,7 +305,7 @@ package struct ClusterRecovery: Sendable {
                     + "accept writes, which the recovery would lose. If a region is lost, use --region. "
                     + "Otherwise, first stop the other running nodes one at a time, until no "
                     + "partition has a quorum. See "
-                    + "`warbler guide RecoverFromRegionLoss`."
+                    + "`warbler guide Failures#recover-from-region-loss`."
             )
         }
         guard !isForced, let evidence = try evidenceOfRunningNodes(survivor, backups) else {

@@ -6,7 +6,7 @@ package import Primitives
 /// The backup targets from which a restored node still has to download uploaded files. They are
 /// stored in the data directory, encrypted with the server keys.
 ///
-/// - SeeAlso: `Specs/Reference/Formats/BackupDownloads.md`
+/// - SeeAlso: `Specs/Formats/BackupDownloads.md`
 package struct FileSources: Hashable, Sendable {
     private static let version: UInt8 = 1
     private static let bytesMax = 16 << 20

@@ -171,7 +171,8 @@ extension RestoreCluster {
                 Warning: \(name) has signed files that are newer than its newest manifest: \
                 \(newer.joined(separator: " ")). This is normal if the server is running, or \
                 stopped at \(utc(reader.newest.writtenAt)). Otherwise, later manifests were deleted, \
-                and later messages and revocations are missing. See `warbler guide ProtectBackups`.
+                and later messages and revocations are missing. See \
+                `warbler guide Restore#restore-after-an-attack`.
                 """
             )
         }

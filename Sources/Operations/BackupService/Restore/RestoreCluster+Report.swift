@@ -13,7 +13,7 @@ extension RestoreCluster {
         Warning: this source is signed with stolen keys, so the thief may have forged it. The \
         restore replaces the server keys, so all users must sign in again. Review the accounts, \
         roles and integrations before users connect, and run `warbler backup reissue` before you \
-        start backups again. See `warbler guide RespondToStolenNode`.
+        start backups again. See `warbler guide Incidents#respond-to-a-stolen-node`.
         """
 
     /// Returns the calculation of the later changes that the options select.

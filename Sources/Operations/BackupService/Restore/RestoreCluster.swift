@@ -63,7 +63,8 @@ package struct RestoreCluster {
                 failure.code,
                 """
                 \(failure.message) (If the backup was deleted or overwritten in an S3 bucket with \
-                versioning, add --as-of with an earlier time. See `warbler guide ProtectBackups`.)
+                versioning, add --as-of with an earlier time. See \
+                `warbler guide Restore#restore-after-an-attack`.)
                 """
             )
         }
@@ -267,7 +268,8 @@ package struct RestoreCluster {
                 """
                 The restore has replaced the server keys, so all users must sign in again. Back up \
                 to an empty target, with new storage credentials and a new recovery file. Then \
-                replace the passwords and other secrets: see `warbler guide RespondToStolenNode`.
+                replace the passwords and other secrets: see \
+                `warbler guide Incidents#replace-the-passwords`.
                 """
             )
         } else if written.serverKeys.areStolen {

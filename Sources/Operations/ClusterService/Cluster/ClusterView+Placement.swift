@@ -56,7 +56,8 @@ extension ClusterView {
                 topology.members.contains(where: { !$0.region.isEmpty })
             else { return nil }
             return "The regions of the nodes have no effect until you set a policy with "
-                + "`warbler cluster placement`. See `warbler guide SetUpRegions`."
+                + "`warbler cluster placement`. "
+                + "See `warbler guide Regions#set-the-placement-policy`."
         }
         guard topology.problem(with: policy) == nil else {
             return "The nodes cannot meet the placement policy. Add nodes, or change or clear the "

@@ -262,15 +262,17 @@ package struct ClusterView: Sendable {
         let down = nodes.filter { !clusterStatus.isUp($0.id) }
         if !down.isEmpty, let region = regionsWithoutQuorum(clusterStatus).first {
             return "Check the network to region \(region), where the nodes may still be running, "
-                + "and start the nodes that are down. See `warbler guide WorkDuringNetworkCut`. "
-                + "If the region is permanently lost, see `warbler guide RecoverFromRegionLoss`."
+                + "and start the nodes that are down. "
+                + "See `warbler guide Regions#work-during-a-network-cut`. "
+                + "If the region is permanently lost, "
+                + "see `warbler guide Failures#recover-from-region-loss`."
         }
         if !down.isEmpty, clusterStatus.withoutQuorum.contains(.control),
             let quorum = node.reachableQuorum, quorum != .control
         {
             return "This region is cut off, probably by a network partition. Repair the network, "
-                + "and see `warbler guide WorkDuringNetworkCut`. If the other nodes are permanently "
-                + "lost, see `warbler guide RecoverFromRegionLoss`."
+                + "and see `warbler guide Regions#work-during-a-network-cut`. If the other nodes "
+                + "are permanently lost, see `warbler guide Failures#recover-from-region-loss`."
         }
         if let first = down.first {
             // A node that has not received its own replicas cannot reliably assess the other nodes.
@@ -285,8 +287,8 @@ package struct ClusterView: Sendable {
                     + "down. Run `warbler cluster recover` only if a majority of the voters is "
                     + "permanently lost and switched off. See "
                     + (node.topology.isMultiRegion
-                        ? "`warbler guide RecoverFromRegionLoss`."
-                        : "`warbler guide RecoverFromQuorumLoss`.")
+                        ? "`warbler guide Failures#recover-from-region-loss`."
+                        : "`warbler guide Failures#recover-from-quorum-loss`.")
         }
         // All nodes are up, but some have lost acknowledged writes.
         if !clusterStatus.withoutQuorum.isEmpty {
@@ -301,7 +303,7 @@ package struct ClusterView: Sendable {
         if !full.isEmpty {
             let names = (full.count == 1 ? "node " : "nodes ") + full.joined(separator: ", ")
             return "Free disk space on \(names). A node exits when its disk is full. To delete old "
-                + "messages or move to larger nodes, see `warbler guide FreeDiskSpace`."
+                + "messages or move to larger nodes, see `warbler guide Disk#free-disk-space`."
         }
         for node in nodes {
             guard let problem = degradation(of: node.id) else { continue }

@@ -14,7 +14,7 @@ import Synchronization
 /// A recovered node calls its former peers for as long as it keeps its previous data. The call is a
 /// join request that carries a proof of the server keys, which both clusters share. Both nodes
 /// then raise an alarm. They keep serving, because only an administrator can decide which data to
-/// discard. See `Specs/Reference/Formats/PeerLinks.md`.
+/// discard. See `Specs/Formats/PeerLinks.md`.
 package final class SplitBrainMonitor: Sendable {
     /// The time for which the alarm outlasts the last contact, in milliseconds.
     private static let alarmMilliseconds: UInt64 = 20_000
@@ -46,7 +46,7 @@ package final class SplitBrainMonitor: Sendable {
         return "Split brain: a recovery has divided the cluster, and the other part is running: "
             + others.joined(separator: ", ")
             + ". The two parts cannot be merged. Stop one of them now. See "
-            + "`warbler guide RecoverFromQuorumLoss`."
+            + "`warbler guide Failures#resolve-a-split-brain`."
     }
 
     /// Adds the alarm to `health`, and returns the check's jobs. They also run without a quorum.

@@ -23,7 +23,7 @@ import Projections
 /// that have no check of their own. It writes nothing, and does not test the network to the load
 /// balancer.
 ///
-/// - SeeAlso: `Specs/Explanation/Readiness.md`.
+/// - SeeAlso: `Specs/Operate/Monitor.md#check-health-and-readiness`.
 package struct ServingMonitor: Sendable {
     /// The age of a replica at which the probe asks the leader, as the check of a session does.
     private static let confirmMilliseconds: UInt64 = 1_000

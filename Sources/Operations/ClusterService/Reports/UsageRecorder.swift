@@ -5,7 +5,7 @@ import Platform
 import Primitives
 
 /// The usage history of the cluster as one node records it, and its file of constant size. See
-/// `Specs/Reference/Formats/UsageHistory.md`.
+/// `Specs/Formats/UsageHistory.md`.
 struct UsageRecorder: Sendable {
     private static let fileName = "/usage-history"
     private static let latencyBounds = MetricName.httpRequestDuration.buckets

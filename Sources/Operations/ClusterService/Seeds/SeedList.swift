@@ -81,7 +81,7 @@ struct SeedList: Sendable {
     /// keys, a machine in the middle cannot relay it.
     ///
     /// - Parameter address: The client's address.
-    /// - SeeAlso: `Specs/Reference/Formats/PeerLinks.md`
+    /// - SeeAlso: `Specs/Formats/PeerLinks.md`
     func proof(
         of claim: Claim,
         client: PeerKey,

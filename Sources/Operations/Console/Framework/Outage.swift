@@ -98,7 +98,10 @@ enum Outage {
                     "Only if most nodes are permanently lost and switched off, preview a recovery. This command changes nothing:"
                 ), "sudo warbler cluster recover"
             ),
-            (Text("Read the guide before you recover:"), "warbler guide RecoverFromQuorumLoss"),
+            (
+                Text("Read the guide before you recover:"),
+                "warbler guide Failures#recover-from-quorum-loss"
+            ),
         ]
         let items = steps.map { step -> HTML in
             "<li><p>\(step.text[language])</p>\(HTML.command(step.command))</li>"

@@ -9,7 +9,7 @@ extension ConsolePage {
     static let alerts = ConsolePage(
         "alerts",
         Text("Alerts"),
-        guide: "SetUpAlerts",
+        guide: "Monitor#set-up-alerts",
         icon: .alerts,
         isLive: true,
         isAllowed: { $0.can(\.alertList) },

@@ -9,7 +9,7 @@ extension ConsolePage {
     static let cluster = ConsolePage(
         "cluster",
         Text("Cluster"),
-        guide: "AddOrRemoveNodes",
+        guide: "Nodes",
         icon: .cluster,
         isLive: true,
         isAllowed: { $0.can(\.clusterStatus) },

@@ -8,7 +8,7 @@ extension ConsolePage {
     static let integrations = ConsolePage(
         "integrations",
         Text("Integrations"),
-        guide: "ManageIntegrations",
+        guide: "Bridges#manage-integrations",
         icon: .integrations,
         isAllowed: { $0.can(\.integrationList) }
     ) { c in

@@ -8,7 +8,7 @@ extension ConsolePage {
     static let overview = ConsolePage(
         "overview",
         Text("Overview"),
-        guide: "UseConsole",
+        guide: "Administer#use-the-console",
         icon: .overview,
         isLive: true,
         isAllowed: { $0.can(\.clusterStatus) },

@@ -8,7 +8,7 @@ extension ConsolePage {
     static let policies = ConsolePage(
         "policies",
         Text("Policies"),
-        guide: "SetPolicies",
+        guide: "Configure#set-policies",
         icon: .policies,
         isAllowed: { $0.can(\.policyList) }
     ) { c in

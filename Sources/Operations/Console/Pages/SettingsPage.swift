@@ -8,7 +8,7 @@ extension ConsolePage {
     static let settings = ConsolePage(
         "settings",
         Text("Settings"),
-        guide: "ChangeConfiguration",
+        guide: "Configure#change-the-configuration",
         icon: .settings,
         isAllowed: { $0.can(\.settingsShow) },
         render: { c in SettingsPage(c: c, report: try c.run(\.settingsShow)).html }

@@ -11,7 +11,7 @@ package import MatrixModel
 /// The check evaluates `versions` and ranges of the types `SEMVER` and `ECOSYSTEM`. It skips a
 /// range of Git commits, and a range for BoringSSL or XKCP, whose versions are commits.
 ///
-/// - SeeAlso: `Specs/HowTo/CheckAdvisories.md`.
+/// - SeeAlso: `Specs/Operate/Monitor.md#check-advisories`.
 package struct AdvisoryCheck {
     /// A document that has the wrong structure.
     package struct InvalidDocument: Error, CustomStringConvertible {

@@ -41,8 +41,8 @@ extension DoctorCheck {
             .warning,
             "A backup is protected from a compromised node",
             fix: """
-                Follow `warbler guide ProtectBackups`. If snapshots on the storage server protect a \
-                target, add `--ignore backup-protection`.
+                Follow `warbler guide BackUp#protect-backups-from-ransomware`. If snapshots on the \
+                storage server protect a target, add `--ignore backup-protection`.
                 """
         ) { snapshot in
             let targets = try snapshot.targets()
@@ -87,7 +87,7 @@ extension DoctorCheck {
             "media-store",
             .critical,
             "The media store is usable and intact",
-            fix: "Run `warbler media store status`, and see `warbler guide UseMediaStore`."
+            fix: "Run `warbler media store status`, and see `warbler guide Disk#use-a-media-store`."
         ) { snapshot in
             let store = try snapshot.mediaStore.get()
             if store.state == .absent { throw NotRun.notApplicable("No media store is in use.") }

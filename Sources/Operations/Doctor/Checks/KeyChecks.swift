@@ -37,7 +37,7 @@ extension DoctorCheck {
             "The root key is stored apart from the data",
             fix: """
                 Move the key to another disk and set `keys.path`, or set `keys.provider` to exec. \
-                See `warbler guide HardenServer`.
+                See `warbler guide Security#move-the-root-key`.
                 """
         ) { snapshot in
             guard let key = try snapshot.keyFiles.get().first(where: \.isRootKey) else {

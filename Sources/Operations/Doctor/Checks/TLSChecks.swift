@@ -16,7 +16,7 @@ extension DoctorCheck {
             "Clients are directed to an HTTPS address",
             fix: """
                 Set `server.public_base_url` to the https:// URL of the server. See \
-                `warbler guide TLSAndReverseProxy`.
+                `warbler guide Network`.
                 """
         ) { snapshot in
             guard let url = try snapshot.configuration.get().server.publicBaseURL else {

@@ -76,7 +76,7 @@ package struct NodeLog: Sendable {
     }
 
     /// Logs every failed login. The line contains no text from the client, and the fail2ban filter
-    /// depends on its format. See `Specs/Reference/Formats/Logs.md`.
+    /// depends on its format. See `Specs/Formats/Logs.md`.
     package func logFailedLogins(of gateway: Gateway) {
         gateway.onLogin { [logger] attempt in
             guard attempt.outcome != .succeeded else { return }

@@ -3,7 +3,7 @@ import Observability
 package import Primitives
 
 /// The identity of the server that owns a data directory. It is stored in a plain-text file at the
-/// first start or when joining a cluster. See `Specs/Reference/Formats/DataDirectory.md`.
+/// first start or when joining a cluster. See `Specs/Formats/DataDirectory.md`.
 package struct DataDirectoryIdentity {
     /// The format version of the data directory. Later changes raise `level` instead.
     private static let title = "warbler 9"

@@ -8,7 +8,8 @@ package enum FenceMarker {
             .nodeFenced,
             "This node cannot rejoin its cluster, because the cluster has recovered from the loss "
                 + "of the node's region. The data and keys in \(directory) are intact. To read "
-                + "the data or to reuse the machine, see `warbler guide RecoverFromRegionLoss`."
+                + "the data or to reuse the machine, "
+                + "see `warbler guide Failures#recover-from-region-loss`."
         )
     }
 

@@ -3,7 +3,7 @@ package import Primitives
 /// The file that makes the next start run a recovery, after an accepted loss of log entries. It is
 /// moved aside together with the old data.
 ///
-/// See `Specs/Reference/Formats/DataDirectory.md`.
+/// See `Specs/Formats/DataDirectory.md`.
 package struct LossMarker {
     static let name = "loss-accepted"
     private static let keepSessionsWord: Substring = "keep-sessions"

@@ -142,7 +142,7 @@ struct DurableLog {
 /// A decoded row of the `records` column family: a header, the chain value and, if stored inline,
 /// the body.
 ///
-/// See `Specs/Reference/Formats/LogRecord.md`.
+/// See `Specs/Formats/LogRecord.md`.
 struct RecordRow {
     let seal: EntryFingerprint
     /// The entry's effect on the membership of the partition.

@@ -6,7 +6,7 @@ import RaftSnapshots
 /// A model of one partition's Raft snapshots on one node's disk, built from all synced writes. It
 /// does not reflect bit flips.
 ///
-/// See `Specs/Reference/Formats/RaftSnapshot.md`.
+/// See `Specs/Formats/RaftSnapshot.md`.
 struct DurableSnapshots {
     /// The kinds of row. The tag follows the partition in each key.
     private static let descriptionTag: UInt8 = 1

@@ -12,8 +12,9 @@ struct AuditCommands: ParsableCommand {
         discussion:
             """
             The audit log records logins, account changes and administrative actions. Searching \
-            or exporting the audit log is also recorded. `warbler guide AuditLogAndPrivacy` \
-            describes the contents and the retention periods.
+            or exporting the audit log is also recorded. \
+            `warbler guide AuditLog#audit-log-and-privacy` describes the contents and the \
+            retention periods.
             """,
         subcommands: [
             AuditList.self, AuditShow.self, AuditStatus.self, AuditExport.self, AuditVerify.self,

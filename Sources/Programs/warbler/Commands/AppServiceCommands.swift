@@ -8,7 +8,8 @@ struct AppServiceCommands: ParsableCommand {
         commandName: "appservice",
         abstract: "Add, update and test application services, such as bridges.",
         discussion: """
-            Use `warbler integration` to list, pause and remove them. See `warbler guide AddBridge`.
+            Use `warbler integration` to list, pause and remove them. See \
+            `warbler guide Bridges#add-a-bridge`.
             """,
         subcommands: [
             AppServiceAdd.self, AppServiceUpdate.self, AppServiceRotate.self, AppServicePing.self,

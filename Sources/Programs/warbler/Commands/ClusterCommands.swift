@@ -53,7 +53,7 @@ struct ClusterStatusCommand: ParsableCommand {
             If the cluster has a placement policy, "placement" shows whether the survival goal is \
             met. The quorum is "partial" if only the rooms and accounts of regions other than the \
             home region have no quorum. "Regions" shows what works in each region, what is queued \
-            and what is not backed up. See `warbler guide RegionStatus`.
+            and what is not backed up. See `warbler guide Regions#region-status`.
             """
     )
 
@@ -97,7 +97,8 @@ struct ClusterAdd: ParsableCommand {
             to reach the port.
 
             The command is refused if `cluster.seeds` is set. In that case, add the address of the \
-            new node to the list of seeds instead. See `warbler guide BootstrapWithSeeds`.
+            new node to the list of seeds instead. See \
+            `warbler guide Containers#form-a-cluster-from-seeds`.
             """
     )
 
@@ -150,7 +151,8 @@ struct ClusterPlacement: ParsableCommand {
             partitions use `region`. It needs nodes in three regions. Any one region can then be \
             recovered while the others keep serving.
 
-            Every node stores all data under every goal. See `warbler guide MultiRegion`.
+            Every node stores all data under every goal. See \
+            `warbler guide Regions#choose-a-multi-region-topology`.
             """
     )
 
@@ -251,12 +253,12 @@ struct ClusterRemove: ParsableCommand {
 
             If `cluster.seeds` is set, delete the address of the node from the list of seeds and \
             stop the node instead. A removed node that is still listed joins again at its next \
-            start. See `warbler guide BootstrapWithSeeds`.
+            start. See `warbler guide Containers#form-a-cluster-from-seeds`.
 
             If an attacker may have the node's disk and root key, pass --compromised, even if the \
             node is already removed or is a seed. The command then replaces the server keys, signs \
             out all users, pauses all integrations and reissues the recovery file. If it is \
-            interrupted, repeat it. See `warbler guide RespondToStolenNode`.
+            interrupted, repeat it. See `warbler guide Incidents#respond-to-a-stolen-node`.
             """
     )
 
@@ -350,12 +352,12 @@ struct ClusterRecover: ParsableCommand {
 
             The node may have missed sign-outs and locks. The recovery therefore signs out all \
             users, pauses the integrations, and refuses all clients until you admit them. See \
-            `warbler guide RecoverFromQuorumLoss`.
+            `warbler guide Failures#recover-from-quorum-loss`.
 
             With --region, the cluster instead removes only the nodes of that region, and restarts \
             the region's partitions from the surviving copies. The other regions keep serving. \
             The recovery continues if the command is interrupted; repeat the command to follow it. \
-            See `warbler guide RecoverFromRegionLoss`.
+            See `warbler guide Failures#recover-from-region-loss`.
             """
     )
 

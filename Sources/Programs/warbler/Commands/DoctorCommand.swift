@@ -25,7 +25,7 @@ struct DoctorCommand: ParsableCommand {
 
             With --advisories, the command runs no other check and contacts no node. It compares \
             the software bill of materials (SBOM) with the security advisories in the file. See \
-            `warbler guide CheckAdvisories`.
+            `warbler guide Monitor#check-advisories`.
 
             The exit status follows the convention of monitoring plugins:
               0  There are no findings.
@@ -142,7 +142,7 @@ struct DoctorCommand: ParsableCommand {
         throw Outcome.fail(
             "Cannot use \(path): \(reason). Specify a JSON file of at most "
                 + "\(Self.documentBytesMax >> 20) MiB with \(option). See "
-                + "`warbler guide CheckAdvisories`.",
+                + "`warbler guide Monitor#check-advisories`.",
             Outcome.refused
         )
     }

@@ -13,7 +13,7 @@ struct ExportCommand: ParsableCommand {
         discussion: """
             The command reads a file from `warbler snapshot export`, and needs no running node. It \
             omits passwords, sessions, and content that was erased, expired or redacted before the \
-            snapshot. See `warbler guide ExportData`.
+            snapshot. See `warbler guide ImportAndExport#export-data`.
             """
     )
 

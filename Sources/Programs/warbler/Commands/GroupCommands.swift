@@ -10,7 +10,7 @@ struct GroupCommands: ParsableCommand {
             The server adds the members of a group to its linked rooms, and removes users who \
             leave the group. The built-in group all-staff contains all accounts of the kind \
             staff. After `warbler login`, linking an existing private room needs \
-            two-person approval. See `warbler guide ManageGroups`.
+            two-person approval. See `warbler guide Groups`.
             """,
         subcommands: [
             GroupListCommand.self, GroupShowCommand.self, GroupCreateCommand.self,

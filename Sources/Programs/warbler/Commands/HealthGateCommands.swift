@@ -21,7 +21,8 @@ struct ClusterCanStop: ParsableCommand {
             keep its quorum without its only voter. In that case, --wait succeeds with a warning.
 
             --wait also takes the stop lease, so that the command fails for all other nodes until \
-            this node has restarted or 15 minutes have passed. See `warbler guide HealthGate`.
+            this node has restarted or 15 minutes have passed. See \
+            `warbler guide Upgrade#the-health-gate`.
             """
     )
 
@@ -110,7 +111,8 @@ struct ClusterCheck: ParsableCommand {
             listener, so the check also works without users.
 
             The exit status is 0 if the node is healthy, and otherwise 1. The command always uses \
-            the admin socket, even after `warbler login`. See `warbler guide HealthGate`.
+            the admin socket, even after `warbler login`. See \
+            `warbler guide Upgrade#the-health-gate`.
             """
     )
 
@@ -163,7 +165,7 @@ struct ClusterCheck: ParsableCommand {
                 throw Outcome.fail(
                     "The node is not healthy: \(reason). Check its server log. If you have just "
                         + "upgraded it, roll back by starting the previous release, and do not "
-                        + "upgrade another node. See `warbler guide Upgrade`.",
+                        + "upgrade another node. See `warbler guide Upgrade#roll-back`.",
                     ExitCode.failure
                 )
             }

@@ -11,7 +11,8 @@ struct HoldCommands: ParsableCommand {
         abstract: "Place, lift and export legal holds on rooms.",
         discussion: """
             A legal hold preserves the content of a room against expiry, redaction, erasure and \
-            media purges. The room's members are not notified. See `warbler guide PlaceLegalHold`.
+            media purges. The room's members are not notified. See \
+            `warbler guide Retention#place-a-legal-hold`.
             """,
         subcommands: [HoldPlace.self, HoldList.self, HoldExport.self, HoldLift.self]
     )

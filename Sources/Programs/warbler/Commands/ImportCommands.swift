@@ -16,8 +16,9 @@ struct ImportCommands: ParsableCommand {
             the import, the server answers clients with status 503 and sends nothing. A failed \
             import cannot be resumed, and needs a new server. The source is never changed.
 
-            See `warbler guide ImportFromSynapse`, `warbler guide ImportFromSlack` and `warbler \
-            guide ImportFromMattermost`.
+            See `warbler guide ImportAndExport#import-from-synapse`, \
+            `warbler guide ImportAndExport#import-from-slack` and \
+            `warbler guide ImportAndExport#import-from-mattermost`.
             """,
         subcommands: [
             ImportConverted<SynapseOptions>.self, ImportConverted<SlackOptions>.self,
@@ -73,7 +74,7 @@ struct ImportConverted<Source: ConverterOptions>: ParsableCommand {
         guard access(program, X_OK) == 0 else {
             throw Outcome.fail(
                 "\(program) is missing. Install the package warbler-import. In a source checkout, see "
-                    + "`warbler guide InstallFromSource`.",
+                    + "`warbler guide Install#install-from-source`.",
                 Outcome.refused
             )
         }

@@ -9,7 +9,7 @@ struct IntegrationCommands: ParsableCommand {
         abstract: "List, pause, resume and remove bridges, webhooks and assistants.",
         discussion: """
             To create an integration, run `warbler appservice add`, `warbler webhook add` or \
-            `warbler assistant add`. See `warbler guide ManageIntegrations`.
+            `warbler assistant add`. See `warbler guide Bridges#manage-integrations`.
             """,
         subcommands: [
             IntegrationList.self, IntegrationShow.self, IntegrationPause.self,
@@ -186,7 +186,7 @@ struct AgentCommands: ParsableCommand {
         abstract: "Stop, resume and revoke AI agents.",
         discussion: """
             The agents are the assistants and the programs that users have connected through MCP. \
-            See `warbler guide ManageIntegrations`.
+            See `warbler guide Assistant#stop-all-agents`.
             """,
         subcommands: [AgentStop.self, AgentResume.self, AgentRevoke.self]
     )

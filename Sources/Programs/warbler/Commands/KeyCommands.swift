@@ -49,7 +49,7 @@ struct KeysRotate: ParsableCommand {
             With --cluster, the command adds a generation of the server keys instead. All nodes then \
             use it for new content. No user is signed out, and recovery files stay valid. With \
             --compromised, it also signs out all users, pauses all integrations and reissues the \
-            recovery file. See `warbler guide RespondToStolenNode`.
+            recovery file. See `warbler guide Incidents#respond-to-a-stolen-node`.
             """
     )
 

@@ -28,7 +28,8 @@ struct LDAPCheckCommand: ParsableCommand {
     func run() throws {
         let response = try node.call(\.ldapCheck)
         let note =
-            "An entry is not imported if its name is taken or invalid. See `warbler guide SyncGroups`."
+            "An entry is not imported if its name is taken or invalid. "
+                + "See `warbler guide Groups#sync-groups-from-ldap`."
         node.show(response, note: response.notImported?.isEmpty == false ? note : nil)
     }
 }

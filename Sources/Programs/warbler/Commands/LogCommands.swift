@@ -161,7 +161,7 @@ struct LogAcceptLoss: ParsableCommand {
                 "The next start stops the backups, and ends all service tokens, join tokens and "
                 + "invitations. "
                 + (keepSessions ? "" : "It also signs out all users and refuses all clients. ")
-                + "Continue with `warbler guide RepairCorruptLog`."
+                + "Continue with `warbler guide Failures#repair-a-corrupt-log`."
             let response = try node.callOrRunOffline(\.logAcceptLoss, request)
             return node.show(response, note: notice)
         }

@@ -9,7 +9,7 @@ struct MediaStoreCommands: ParsableCommand {
         abstract: "Keep uploaded files in object storage instead of on every node.",
         discussion: """
             The files stay encrypted, and each node keeps the recently used ones in a cache. A \
-            media store is not a backup. See `warbler guide UseMediaStore`.
+            media store is not a backup. See `warbler guide Disk#use-a-media-store`.
             """,
         subcommands: [
             MediaStoreAdd.self, MediaStoreShow.self, MediaStoreRepair.self, MediaStoreRemove.self,
@@ -88,7 +88,7 @@ struct MediaStoreRepair: ParsableCommand {
         let response = try node.call(\.mediaStoreRepair)
         node.show(response)
         guard response.lostFiles > 0 else { return }
-        Terminal.note("Some files were not repaired. See `warbler guide UseMediaStore`.\n")
+        Terminal.note("Some files were not repaired. See `warbler guide Disk#use-a-media-store`.\n")
         throw Outcome.checkFailed
     }
 }

@@ -12,7 +12,7 @@ struct PolicyCommands: ParsableCommand {
         discussion: """
             A policy is a setting that the cluster stores. A change applies on all nodes without a \
             restart. A value in a node's configuration overrides and locks the policy. Only an \
-            owner can weaken a security policy. See `warbler guide SetPolicies`.
+            owner can weaken a security policy. See `warbler guide Configure#set-policies`.
             """,
         subcommands: [PolicyList.self, PolicySetCommand.self, PolicyReset.self]
     )

@@ -6,7 +6,7 @@ struct ServiceTokenCommands: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "token",
         abstract: "Create, list and revoke service tokens for the admin API and SCIM.",
-        discussion: "See `warbler guide AutomateAdministration`.",
+        discussion: "See `warbler guide Administer#automate-administration`.",
         subcommands: [ServiceTokenCreate.self, ServiceTokenList.self, ServiceTokenRevoke.self]
     )
 }

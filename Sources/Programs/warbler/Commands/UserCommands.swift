@@ -295,7 +295,7 @@ struct UserInvite: ParsableCommand {
         if invitation.emailed == false {
             Terminal.note(
                 "Email is off or cannot reach this address, so send the link yourself. "
-                    + "See `warbler guide SendEmail`.\n"
+                    + "See `warbler guide Configure#send-email`.\n"
             )
         }
         if invitation.emailed != true { Terminal.endWithQRCode(of: invitation.link) }

@@ -8,7 +8,7 @@ struct WebhookCommands: ParsableCommand {
         abstract: "Add and change incoming and outgoing webhooks, and rotate their secrets.",
         discussion: """
             To list, pause or remove webhooks, use `warbler integration`. See \
-            `warbler guide UseWebhooks`.
+            `warbler guide Webhooks`.
             """,
         subcommands: [WebhookAdd.self, WebhookUpdate.self, WebhookRotate.self]
     )

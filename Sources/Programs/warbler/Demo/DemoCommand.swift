@@ -21,7 +21,7 @@ struct DemoCommand: ParsableCommand {
 
             All files are in a new directory in $TMPDIR or /var/tmp. The end of the input and \
             Ctrl-C have the same effect as `quit`. The exit status is 2 if any other acknowledged \
-            message was missing. See `warbler guide Demo`.
+            message was missing. See `warbler guide QuickStart#1-try-the-demonstration`.
             """
     )
 

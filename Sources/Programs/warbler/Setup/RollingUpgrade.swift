@@ -69,7 +69,7 @@ struct RollingUpgrade {
         guard try Programs.restorePrevious(for: cluster.first) else {
             return SetupError(
                 "The upgrade failed. Do not upgrade another node. Install the previous version "
-                    + "and restart this node, as `warbler guide Upgrade` describes."
+                    + "and restart this node, as `warbler guide Upgrade#roll-back` describes."
             )
         }
         Terminal.printError("The upgrade failed. Rolling back.")

@@ -58,7 +58,8 @@ struct SetupSummary {
         return """
             \(advice)
             Warning: the root key and the data are on the same file system, so a stolen disk exposes both.
-            Before production use, move the key as described in `warbler guide HardenServer`.
+            Before production use, move the key as described in
+            `warbler guide Security#move-the-root-key`.
             """
     }
 
@@ -104,7 +105,8 @@ struct SetupSummary {
 
     private var emailHint: String? {
         guard !configuration.email.isEnabled else { return nil }
-        return "To send invitations and password resets by email, see `warbler guide SendEmail`."
+        return "To send invitations and password resets by email, "
+            + "see `warbler guide Configure#send-email`."
     }
 
     private func link(forOwner name: String) -> String {

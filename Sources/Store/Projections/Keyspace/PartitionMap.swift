@@ -8,7 +8,7 @@ package import Primitives
 /// accounts.
 ///
 /// The hash is FNV-1a over the UTF-8 bytes and must never change. See
-/// `Specs/Reference/Formats/Keyspace.md`.
+/// `Specs/Formats/Keyspace.md`.
 package struct PartitionMap: Sendable, Equatable {
     /// The maximum that the `partitions.count` setting allows.
     package static let countMax = 4_095

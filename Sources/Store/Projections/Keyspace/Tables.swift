@@ -3,7 +3,7 @@ import Primitives
 /// The tables of the `state` database. The table is the byte of a key that follows the partition
 /// and the generation.
 ///
-/// `Specs/Reference/Formats/Keyspace.md` describes each row.
+/// `Specs/Formats/Keyspace.md` describes each row.
 package enum Table: UInt8, Sendable, CaseIterable {
     /// The list of a partition's generations, stored outside all of them.
     case generations = 0x00

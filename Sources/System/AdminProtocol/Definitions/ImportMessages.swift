@@ -13,7 +13,7 @@ package struct ImportRequest: Codable, Sendable {
     }
 }
 
-/// An entry of an import's report. See "Notes" in `Specs/Reference/Formats/Archive.md`.
+/// An entry of an import's report. See "Notes" in `Specs/Formats/Archive.md`.
 package struct ImportNote: Codable, Hashable, Sendable {
     package var effect, reason: String
     package var subject: String?

@@ -3,7 +3,7 @@ package import MatrixModel
 /// The state of one region in `cluster.status`, as the reporting node sees it.
 ///
 /// A `JSONValue` is the string `unknown` if the node cannot know the value. Times are in
-/// milliseconds since the Unix epoch. See `Specs/Reference/RegionStatus.md`.
+/// milliseconds since the Unix epoch. See `Specs/Operate/Regions.md#region-status`.
 package struct RegionStatus: Codable, Sendable {
     /// A summary of a region's state.
     package enum State: String, AdminChoice {

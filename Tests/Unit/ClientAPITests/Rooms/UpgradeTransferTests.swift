@@ -40,7 +40,7 @@ extension TestUser {
 }
 
 /// Tests of each rule in the specification's section "Room Upgrades" and in
-/// `Specs/Reference/RoomUpgrades.md`.
+/// `Specs/Reference/MatrixBehaviour.md#room-upgrades`.
 @Suite("What a room upgrade moves")
 struct UpgradeTransferTests {
     private let via = #"{"via":["test.example"]}"#

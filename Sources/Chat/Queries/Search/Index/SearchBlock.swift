@@ -6,7 +6,7 @@ import Primitives
 ///
 /// The value reads the filter in place, so it is valid only as long as the bytes that it parsed.
 ///
-/// - SeeAlso: `Specs/Reference/Formats/SearchIndex.md`.
+/// - SeeAlso: `Specs/Formats/SearchIndex.md`.
 struct SearchBlock {
     static let version: UInt8 = 1
     /// The number of small events that fill a block.

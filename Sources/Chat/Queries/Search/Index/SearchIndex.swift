@@ -16,7 +16,7 @@ import UnicodeText
 /// tokens of each block, even after an erasure. The former version of a block that was rebuilt
 /// after a redaction or an expiry stays in the files until the next daily compaction.
 ///
-/// - SeeAlso: `Specs/Reference/Formats/SearchIndex.md`.
+/// - SeeAlso: `Specs/Formats/SearchIndex.md`.
 package final class SearchIndex: Sendable {
     /// An error of the index's own store, as opposed to the state store. The index must be
     /// discarded.

@@ -1,7 +1,7 @@
 package import Primitives
 
 /// The part of a node's periodic report from which the other nodes derive the state of an upgrade.
-/// See `Specs/Reference/Formats/UsageHistory.md`.
+/// See `Specs/Formats/UsageHistory.md`.
 package struct UpgradeReport: Hashable, Sendable {
     /// The feature levels at which the sender's release can run.
     package var levels: ClosedRange<FeatureLevel>

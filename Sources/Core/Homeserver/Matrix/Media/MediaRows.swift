@@ -53,7 +53,7 @@ package struct MediaRow: Row {
 /// The location of a file's ciphertext and the encrypted details needed to decrypt it.
 package struct StoredMedia: Sendable, Hashable {
     /// The SHA-256 digest of the ciphertext, which names the blob. See
-    /// `Specs/Reference/Formats/Blob.md`.
+    /// `Specs/Formats/Blob.md`.
     package var blob: Digest
     /// The size of the plaintext, in bytes.
     package var size: UInt64

@@ -2,7 +2,7 @@ package import Primitives
 package import Projections
 
 /// The configuration and the progress of the media store, which keeps uploaded files outside the
-/// nodes. See `Specs/Reference/Formats/MediaStore.md`.
+/// nodes. See `Specs/Formats/MediaStore.md`.
 package struct MediaStoreRow: Row {
     /// The direction in which files move.
     package enum Phase: UInt8, Sendable {

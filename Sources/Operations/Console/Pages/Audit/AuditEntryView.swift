@@ -6,7 +6,7 @@ import Platform
 import Primitives
 import WebUI
 
-/// The readable form of an audit entry. Specs/Reference/Formats/Audit.md defines its details.
+/// The readable form of an audit entry. Specs/Formats/Audit.md defines its details.
 struct AuditEntryView {
     let c: ConsoleContext
     let entry: AuditEntryResponse

@@ -7,7 +7,7 @@ extension ConsolePage {
     static let audit = ConsolePage(
         "audit",
         Text("Audit log"),
-        guide: "ExportAuditLog",
+        guide: "AuditLog#search-the-audit-log",
         icon: .audit,
         isAllowed: { $0.can(\.auditList) }
     ) { c in
@@ -45,7 +45,7 @@ extension ConsolePage {
     static let auditEntry = ConsolePage(
         "audit/show",
         Text("Audit entry"),
-        guide: "ExportAuditLog",
+        guide: "AuditLog#search-the-audit-log",
         isAllowed: { $0.can(\.auditShow) }
     ) { c in
         guard let number = Int64(try c.required("entry")) else {

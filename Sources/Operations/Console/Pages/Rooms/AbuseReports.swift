@@ -7,7 +7,7 @@ extension ConsolePage {
     static let abuseReports = ConsolePage(
         "rooms/reports",
         Text("Reports"),
-        guide: "ModerateContent",
+        guide: "Moderation#handle-a-report",
         isAllowed: { $0.can(\.reportList) }
     ) { c in
         let reports = try c.run(\.reportList).reports.sorted { $0.reportedAt > $1.reportedAt }

@@ -8,7 +8,7 @@ extension ConsolePage {
     static let legalHolds = ConsolePage(
         "rooms/holds",
         Text("Legal holds"),
-        guide: "PlaceLegalHold",
+        guide: "Retention#place-a-legal-hold",
         isAllowed: { $0.can(\.holdList) }
     ) { c in
         let page = c.page(of: try c.run(\.holdList).holds)
@@ -40,7 +40,7 @@ extension ConsolePage {
     static let retention = ConsolePage(
         "rooms/retention",
         Text("Retention"),
-        guide: "ConfigureRetention",
+        guide: "Retention#configure-retention",
         isAllowed: { $0.can(\.retentionStatus) }
     ) { c in
         let policy = try c.run(\.retentionStatus)

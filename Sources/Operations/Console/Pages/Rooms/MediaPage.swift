@@ -7,7 +7,7 @@ extension ConsolePage {
     static let media = ConsolePage(
         "rooms/media",
         Text("Files"),
-        guide: "ModerateContent",
+        guide: "Moderation#block-or-delete-a-file",
         isAllowed: { $0.can(\.mediaList) }
     ) { c in
         let search = c.filterForm(

@@ -9,7 +9,7 @@ extension ConsolePage {
     static let rooms = ConsolePage(
         "rooms",
         Text("Rooms"),
-        guide: "ManageRooms",
+        guide: "Groups#manage-rooms",
         icon: .rooms,
         isAllowed: { $0.can(\.roomList) }
     ) { c in
@@ -53,7 +53,7 @@ extension ConsolePage {
     static let room = ConsolePage(
         "rooms/show",
         Text("Room"),
-        guide: "ManageRooms",
+        guide: "Groups#manage-rooms",
         isAllowed: { $0.can(\.roomShow) }
     ) { c in
         let room = try c.requestedRoom()

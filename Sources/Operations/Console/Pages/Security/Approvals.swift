@@ -8,7 +8,7 @@ extension ConsolePage {
     static let approvals = ConsolePage(
         "security/approvals",
         Text("Approvals"),
-        guide: "ManageRoles",
+        guide: "Roles#two-person-approval",
         isAllowed: { $0.can(\.approvalList) }
     ) { c in
         let page = c.page(of: try c.run(\.approvalList).approvals)

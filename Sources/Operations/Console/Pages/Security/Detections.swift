@@ -7,7 +7,7 @@ extension ConsolePage {
     static let detections = ConsolePage(
         "security",
         Text("Security"),
-        guide: "RespondToAttacks",
+        guide: "Incidents#respond-to-attacks",
         icon: .security,
         isAllowed: { $0.can(\.detectionList) }
     ) { c in

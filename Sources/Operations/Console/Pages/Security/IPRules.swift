@@ -8,7 +8,7 @@ extension ConsolePage {
     static let ipRules = ConsolePage(
         "security/ip-rules",
         Text("IP rules"),
-        guide: "RestrictIPAddresses",
+        guide: "Security#restrict-ip-addresses",
         isAllowed: { $0.can(\.accessList) }
     ) { c in
         let list = try c.run(\.accessList)

@@ -7,7 +7,7 @@ extension ConsolePage {
     static let keys = ConsolePage(
         "security/keys",
         Text("Keys"),
-        guide: "RotateKeys",
+        guide: "Incidents#rotate-keys",
         isAllowed: { $0.can(\.keysStatus) }
     ) { c in
         let (status, cluster) = (try c.run(\.keysStatus), try c.quickClusterStatus())

@@ -8,7 +8,7 @@ extension ConsolePage {
     static let serviceTokens = ConsolePage(
         "security/tokens",
         Text("Tokens"),
-        guide: "AutomateAdministration",
+        guide: "Administer#service-tokens",
         isAllowed: { $0.can(\.tokenList) }
     ) { c in
         let page = c.page(of: try c.run(\.tokenList).tokens)

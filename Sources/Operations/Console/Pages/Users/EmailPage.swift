@@ -7,7 +7,7 @@ extension ConsolePage {
     static let email = ConsolePage(
         "users/email",
         Text("Email delivery"),
-        guide: "SendEmail",
+        guide: "Configure#send-email",
         isAllowed: { $0.can(\.emailStatus) }
     ) { c in
         let status = try c.run(\.emailStatus)

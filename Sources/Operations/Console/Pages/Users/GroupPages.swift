@@ -8,7 +8,7 @@ extension ConsolePage {
     static let groups = ConsolePage(
         "users/groups",
         Text("Groups"),
-        guide: "ManageGroups",
+        guide: "Groups",
         isAllowed: { $0.can(\.groupList) }
     ) { c in
         let list = try c.run(\.groupList)
@@ -32,7 +32,7 @@ extension ConsolePage {
     static let group = ConsolePage(
         "users/group",
         Text("Group"),
-        guide: "ManageGroups",
+        guide: "Groups",
         isAllowed: { $0.can(\.groupShow) }
     ) { c in
         let request = GroupShowRequest(

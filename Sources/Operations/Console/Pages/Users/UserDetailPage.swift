@@ -9,7 +9,7 @@ extension ConsolePage {
     static let user = ConsolePage(
         "users/show",
         Text("User"),
-        guide: "ManageUsers",
+        guide: "Users",
         isAllowed: { $0.can(\.userShow) }
     ) { c in
         let user = try c.requestedUser()

@@ -9,7 +9,7 @@ extension ConsolePage {
     static let users = ConsolePage(
         "users",
         Text("Users"),
-        guide: "ManageUsers",
+        guide: "Users",
         icon: .users,
         isAllowed: { $0.can(\.userList) }
     ) { c in
@@ -48,7 +48,7 @@ extension ConsolePage {
     static let invitations = ConsolePage(
         "users/invitations",
         Text("Invitations"),
-        guide: "ManageUsers",
+        guide: "Users#invite-a-user",
         isAllowed: { $0.can(\.invitationList) }
     ) { c in
         let page = c.page(of: try c.run(\.invitationList).invitations)
@@ -84,7 +84,7 @@ extension ConsolePage {
     static let roles = ConsolePage(
         "users/roles",
         Text("Roles"),
-        guide: "ManageRoles",
+        guide: "Roles",
         isAllowed: { $0.can(\.roleList) }
     ) { c in
         let page = c.page(of: try c.run(\.roleList).roles)
