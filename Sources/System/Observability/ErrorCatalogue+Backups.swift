@@ -204,7 +204,7 @@ extension ErrorCatalogue {
             "The data directory contains only part of a backup, so the node cannot start.",
             """
             Run the same `warbler setup --restore RECOVERY-FILE` command again. It deletes the \
-            partial data and restarts the restore.
+            partially restored data, but reuses the downloads that are complete.
             """
         ),
     ]

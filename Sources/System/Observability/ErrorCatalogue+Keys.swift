@@ -37,9 +37,9 @@ extension ErrorCatalogue {
             Run `chmod 600 FILE` and `chown USER FILE`, where FILE is the value of `keys.path` and \
             USER runs the server. For a Kubernetes Secret, set `defaultMode: 0440` on the volume \
             and `fsGroup` on the pod. Then start the node. If another user may have read the key, \
-            follow `warbler guide Incidents#replace-a-root-key` to create a new data directory \
-            with a new root key. Do not overwrite the key file, because a new key cannot decrypt \
-            the existing data.
+            replace it with `warbler keys rotate --root`. Do not overwrite the key file, because a \
+            new key cannot decrypt the existing data. See \
+            `warbler guide Incidents#replace-a-root-key`.
             """
         ),
         Entry(
