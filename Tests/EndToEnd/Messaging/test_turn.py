@@ -48,6 +48,9 @@ def _await_response(host, port):
 def _start_turn_server(context, secret):
     """Starts coturn with the documented configuration, on loopback and with an exception for `PEER`."""
     documented = re.search(r"^ *```ini\n(.*?)^ *```", PAGE.read_text(), re.MULTILINE | re.DOTALL)[1]
+    # Element Web makes about 80 allocations for each side of a call, whereas coturn's client needs only a few.
+    quotas = dict(re.findall(r"(user|total)-quota=(\d+)", documented))
+    assert int(quotas["user"]) >= 100 and int(quotas["total"]) >= 10_000, quotas
     lines = [line.strip() for line in documented.replace("=SECRET", f"={secret}").splitlines()]
     port = free_port(2)
     lines += [
