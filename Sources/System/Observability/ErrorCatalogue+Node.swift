@@ -134,9 +134,8 @@ extension ErrorCatalogue {
             changed.
             """,
             """
-            Restore the file from a copy of this node's data directory. If you have no copy, run \
-            `warbler cluster remove NAME` on another node, and add this machine again with an \
-            empty data directory. See `warbler guide Nodes#replace-a-failed-node`.
+            Restore the file from a copy of this node's data directory. If you have no copy, \
+            replace the node. See `warbler guide Nodes#replace-a-failed-node`.
             """
         ),
         Entry(

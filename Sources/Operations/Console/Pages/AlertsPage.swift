@@ -143,7 +143,7 @@ extension ConsoleContext {
             text = t("Select Review to see the account and the evidence.")
         case .nodeDown where can(\.clusterRemove):
             text = t(
-                "Start the node or repair its network. If it is permanently lost, remove it on the Cluster page."
+                "Start the node or repair its network. Add a new node before you remove a lost one."
             )
         case .drillFailed where can(\.backupStatus):
             text = t("Follow the steps at the top of the Backups page.")
