@@ -29,7 +29,7 @@ struct LDAPCheckCommand: ParsableCommand {
         let response = try node.call(\.ldapCheck)
         let note =
             "An entry is not imported if its name is taken or invalid. "
-                + "See `warbler guide Groups#sync-groups-from-ldap`."
+            + "See `warbler guide Groups#sync-groups-from-ldap`."
         node.show(response, note: response.notImported?.isEmpty == false ? note : nil)
     }
 }
