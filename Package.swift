@@ -8,6 +8,9 @@ import PackageDescription
 /// dependencies.
 let variant = Context.environment["WARBLER_BUILD"]
 
+/// Selects the toolchain's own linker, which is several times as fast as the default.
+let lld = ["-use-ld=lld"]
+
 let (compilerFlags, linkerFlags): ([String], [String]) =
     switch variant {
     // The shipping build contains the Swift runtime, and line numbers for crash reports.
@@ -23,7 +26,7 @@ let (compilerFlags, linkerFlags): ([String], [String]) =
         )
     // The test build has assertions, the inactive bugs that the simulator must find, and the
     // feature level of an imaginary next release.
-    case "test": (["-assert-config", "Debug", "-DPLANTED_BUGS", "-DTEST_FEATURE_LEVEL"], ["-use-ld=lld"])
+    case "test": (["-assert-config", "Debug", "-DPLANTED_BUGS", "-DTEST_FEATURE_LEVEL"], lld)
     case "fuzz":
         (["-assert-config", "Debug", "-sanitize=fuzzer,address"], ["-sanitize=fuzzer,address"])
     // The end of this file adds the sanitizer to the C targets.
@@ -496,9 +499,9 @@ let rarelyRunModules: Set = [
 ]
 // The test build optimizes only the modules in which the simulator spends its time.
 let simulatedModules: Set = [
-    "AuditLog", "ChangeFeeds", "Encryption", "Homeserver", "KeyValue", "MatrixModel", "MatrixRules",
-    "MessageLog", "Partitions", "Primitives", "Projections", "Queries", "Raft", "RaftSnapshots",
-    "Simulator", "Sync",
+    "AuditLog", "ChangeFeeds", "Encryption", "KeyValue", "MatrixModel", "MatrixRules", "MessageLog",
+    "Partitions", "Primitives", "Projections", "Queries", "Raft", "RaftSnapshots", "Simulator",
+    "Sync",
 ]
 // Other modules can neither inline nor specialize `package` declarations, even `@inlinable` ones, so
 // comparing two log indexes would be a dynamic call. `-enable-testing` makes the optimizer treat the
@@ -516,6 +519,15 @@ for target in package.targets where target.swiftSettings != nil {
     {
         target.swiftSettings = unoptimized
     }
+}
+
+// Compiling file by file makes the first build of a module a quarter slower. It pays only for the largest
+// module, and for the test target that `Deploy/check --only` selects.
+let selectedTests = Context.environment["WARBLER_TEST_TARGET"]
+for target in package.targets
+where variant == "test" && ["Homeserver", selectedTests].contains(target.name) {
+    let flags = ["-no-whole-module-optimization", "-incremental", "-enable-batch-mode"]
+    target.swiftSettings = unoptimized + [.unsafeFlags(flags)]
 }
 
 if let variant, ["address", "thread"].contains(variant) {
@@ -545,9 +557,7 @@ if variant == "thread" {
 
 // All test targets link into one program. `Deploy/check --only` keeps a single one, so that the
 // program needs only that target's dependencies.
-if let only = Context.environment["WARBLER_TEST_TARGET"] {
-    package.targets.removeAll { $0.isTest && $0.name != only }
-}
+if let selectedTests { package.targets.removeAll { $0.isTest && $0.name != selectedTests } }
 
 // `Deploy/build` names the programs that it needs, so that one build compiles them side by side.
 if let programs = Context.environment["WARBLER_PROGRAMS"]?.split(separator: " ").map(String.init) {

@@ -31,12 +31,12 @@ stage() {
     return "$status"
 }
 
-# Checks the Swift formatting, the Python code and the shell scripts. With the argument `changed`,
+# lint_stages all|changed: checks the Swift formatting, the Python code and the shell scripts. With `changed`,
 # it checks only the Swift files and shell scripts that differ from HEAD or are untracked.
 lint_stages() {
     local sources=(Package.swift Sources Tests) scripts changed
     mapfile -t scripts < <(grep -rlE '^#!.*\b(ba)?sh\b' Deploy Tests .ci | sort)
-    if [ "${1-}" = changed ] && changed=$(changed_files); then
+    if [ "$1" = changed ] && changed=$(changed_files); then
         mapfile -t sources < <(grep -E '^(Package|(Sources|Tests)/.*)\.swift$' <<<"$changed")
         # A change to a sourced file can affect any script.
         grep -q '^Deploy/.*\.sh$' <<<"$changed" ||

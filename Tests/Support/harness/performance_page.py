@@ -129,7 +129,7 @@ def _delivery_table(_output, work):
 
 def _failover_table(output, _work):
     metrics = _all_rows(output)
-    metrics |= {"median": value for name, value in metrics.items() if name.startswith("longest wait after a kill")}
+    (metrics["median"],) = [value for name, value in metrics.items() if name.startswith("longest wait after a kill")]
     rows = {"Longest delay, median": _cell("median", " s", 2), "Longest delay, p95": _cell("the same, p95", " s", 2)}
     return _table({"Three nodes": metrics}, rows)
 
@@ -170,7 +170,7 @@ def _restore_table(output, _work):
 
 def _import_table(output, _work):
     metrics = _all_rows(output)
-    metrics |= {"time": value for name, value in metrics.items() if name.startswith("import of ")}
+    (metrics["time"],) = [value for name, value in metrics.items() if name.startswith("import of ")]
     rows = {
         "Time": _cell("time", " s", 2),
         "Peak memory of the converter": _cell("peak memory of the converter, MiB", " MiB", 2),
