@@ -127,9 +127,15 @@ def _delivery_table(_output, work):
     return _table({label: systems[kind] for kind, label in _SYSTEMS.items() if kind in systems}, rows)
 
 
+def _shorten(metrics, prefix, short):
+    """Gives a fixed name to the figure whose name begins with `prefix` and ends with the size of the workload."""
+    for name in [name for name in metrics if name.startswith(prefix)]:
+        metrics[short] = metrics[name]
+
+
 def _failover_table(output, _work):
     metrics = _all_rows(output)
-    (metrics["median"],) = [value for name, value in metrics.items() if name.startswith("longest wait after a kill")]
+    _shorten(metrics, "longest wait after a kill", "median")
     rows = {"Longest delay, median": _cell("median", " s", 2), "Longest delay, p95": _cell("the same, p95", " s", 2)}
     return _table({"Three nodes": metrics}, rows)
 
@@ -170,7 +176,7 @@ def _restore_table(output, _work):
 
 def _import_table(output, _work):
     metrics = _all_rows(output)
-    (metrics["time"],) = [value for name, value in metrics.items() if name.startswith("import of ")]
+    _shorten(metrics, "import of ", "time")
     rows = {
         "Time": _cell("time", " s", 2),
         "Peak memory of the converter": _cell("peak memory of the converter, MiB", " MiB", 2),
