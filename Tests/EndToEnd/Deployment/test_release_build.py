@@ -12,6 +12,7 @@ def _output(*command):
     return subprocess.run(command, check=True, stdout=subprocess.PIPE, text=True).stdout
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("program", ["warblerd", "warbler"])
 def test_tier_runs_the_intended_build(program):
     tier = os.environ.get("WARBLER_TIER")
@@ -23,5 +24,5 @@ def test_tier_runs_the_intended_build(program):
         "test release": "testRelease" in symbols,
         "static Swift runtime": " swift_retain\n" in symbols,
     }
-    # The long tier runs the test build, which shows that the check can tell the builds apart.
-    assert found == {"planted bugs": tier != "full", "test release": tier != "full", "static Swift runtime": tier == "full"}
+    # The CI tier runs the test build, which shows that the check can tell the builds apart.
+    assert found == {"planted bugs": tier == "ci", "test release": tier == "ci", "static Swift runtime": tier != "ci"}
