@@ -168,7 +168,12 @@ private struct SectionRanking {
     /// Returns whether a word is a form of a term.
     private static func isForm(_ word: Word, of term: Word) -> Bool {
         // Chinese has no spaces between words.
-        if term[term.startIndex] > 0x7F { return word.firstRange(of: term) != nil }
+        if term[term.startIndex] > 0x7F {
+            // The generic search is slow, and `memchr` spares it for every English word.
+            let first = Int32(term[term.startIndex])
+            return word.withUnsafeBytes { memchr($0.baseAddress!, first, $0.count) != nil }
+                && word.firstRange(of: term) != nil
+        }
         return word.starts(with: term) && endings.contains(word.dropFirst(term.count))
     }
 }
