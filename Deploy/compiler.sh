@@ -80,7 +80,9 @@ describe_progress() {
 swift_build() (
     local log=$ROOT/.build/last-build.log began=$SECONDS next=$((SECONDS + 15)) build
     # Every variant must pass the same flags, or the packages are compiled again.
-    local flags=(-c release -debug-info-format none --scratch-path "$SCRATCH" -Xcxx -include-pch -Xcxx "$HEADER")
+    local flags=(-c release -debug-info-format none --scratch-path "$SCRATCH")
+    # A sanitizer changes the standard headers, so those two variants do compile the C++ packages again.
+    [[ $WARBLER_BUILD =~ ^(thread|address)$ ]] || flags+=(-Xcxx -include-pch -Xcxx "$HEADER")
     # `--build-tests` would add a flag, so the unit tests are built as a product.
     [ "$1" != "$UNIT_TESTS" ] || flags+=(--product "${UNIT_TESTS%.xctest}")
     CC=$(swift_clang) swift build "${flags[@]}" >"$log" 2>&1 </dev/null &
