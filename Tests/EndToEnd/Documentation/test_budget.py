@@ -21,10 +21,10 @@ HISTORY_PAGES = (MANUAL / "Changelog.md", MANUAL / "Operate/Upgrade.md")
 #: A lower version belongs to another program.
 FIRST_RELEASE = (0, 9, 0)
 
-_MONTH = "(?:January|February|March|April|May|June|July|August|September|October|November|December)"
+_MONTH = "(?:Jan|Feb|Mar|Apr|May|Jun|Jul|Aug|Sep|Oct|Nov|Dec)[a-z]*"
 _DATE = re.compile(rf"\b20\d\d-\d\d-\d\d|\b{_MONTH}(?: \d\d?,)? 20\d\d\b")
-_HASH = re.compile(r"(?<![\w#-])(?!ed25519)(?=\d*[a-f])(?=[a-f]*\d)(?:[0-9a-f]{7,12}|[0-9a-f]{40})(?![\w-])")
-_VERSION = re.compile(r"(?<![\w.])v?(\d+\.\d+\.\d+)(?!\.?\d)|\b(?i:release|warbler) (\d+\.\d+)(?!\.?\d)")
+_HASH = re.compile(r"(?<![\w#-])(?!ed25519)(?=\d*[a-f])(?=[a-f]*\d)(?:[0-9a-f]{7,12}|[0-9a-f]{40})(?!\w|-(?!dirty))")
+_VERSION = re.compile(r"(?<![\w.])v?(\d+\.\d+\.\d+)(?!\.?\d)|\b(?i:release|warbler|version|since) (\d+\.\d+)(?!\.?\d)")
 
 
 def _numbers(version):
@@ -94,6 +94,7 @@ def test_prose_has_no_commit_hash_date_or_earlier_version():
         ("Measured at commit 77995df and `8b5feb7c`.", ["77995df", "8b5feb7c"]),
         ("The runs of 2026-12-26, 6 January\n2027 and May 3, 2026.", ["2026-12-26", "January 2027", "May 3, 2026"]),
         ("Until the upgrade from 0.9.0, `v0.10.0` or release 0.10.", ["0.9.0", "0.10.0", "0.10"]),
+        ("Since 0.10, version 0.9.x, 6 Jan 2027 and 8b5feb7c-dirty.", ["8b5feb7c", "Jan 2027", "0.10", "0.9"]),
         ("| Fault | Commit |\n|---|---|\n| Crash | 77995df |\n", ["77995df"]),
         ("| Source | Version | Commit |\n|---|---|---|\n| Ruma | 0.10.0 | 0908aaa9 |\n\nSince 0.9.0.", ["0.9.0"]),
         ("Warbler 0.11.0, Swift 6.2.1, Matrix r0.6.1, 0.9 seconds, 10.0.9.0/24 and 0.10.0.1.", []),
