@@ -117,7 +117,7 @@ python_tests() {
     local options=(--junit-xml "$RESULTS/$1.xml" -n "$2" -m "$3")
     if [ -n "$JOURNALS" ]; then
         ln -s "$JOURNALS/$1" "$RESULTS/$1.journal"
-        options+=("--journal=$JOURNALS/$1")
+        options+=("--journal=$JOURNALS/$1" --continue-on-collection-errors)
     fi
     test_stage "$1" run_pytest "${options[@]}" "${@:4}"
 }

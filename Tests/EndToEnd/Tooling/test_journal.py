@@ -84,6 +84,15 @@ def test_interrupted_run_continues_and_keeps_its_failures(tmp_path, number, work
     assert len(checkout.started()) == 7
 
 
+@pytest.mark.parametrize("workers", [0, 2])
+def test_files_that_fail_or_skip_on_import_are_counted_once(tmp_path, workers):
+    checkout = Checkout(tmp_path, workers)
+    (tmp_path / "Tests/test_broken.py").write_text("import absent")
+    (tmp_path / "Tests/test_skipped.py").write_text("import pytest; pytest.importorskip('absent')")
+    (tmp_path / "continue").touch()
+    assert checkout.finish() == (1, "3 passed, 2 failed, 2 skipped")
+
+
 def test_run_starts_again_after_a_file_has_changed(tmp_path):
     checkout = Checkout(tmp_path, 0)
     checkout.interrupt(signal.SIGKILL)

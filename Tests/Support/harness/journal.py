@@ -19,7 +19,7 @@ class Journal:
         self._is_worker = hasattr(config, "workerinput")
         # xdist requires the same tests in all workers, also in one that replaces a crashed worker.
         self._earlier = set(config.workerinput["finished"] if self._is_worker else self._read())
-        self._skips, self._failed = {}, set()
+        self._skips, self._recorded = {}, set()
 
     @pytest.hookimpl(optionalhook=True)
     def pytest_configure_node(self, node):
@@ -32,17 +32,21 @@ class Journal:
         config.hook.pytest_deselected(items=[item for item in items if item.nodeid in self._earlier])
         items[:] = [item for item in items if item.nodeid not in self._earlier]
 
+    def pytest_collectreport(self, report):
+        """Records a file that cannot be imported or that skips itself. Every worker and every part reports it."""
+        if not report.passed and report.nodeid not in self._earlier:
+            self.pytest_runtest_logreport(report)
+
     def pytest_runtest_logreport(self, report):
         test = report.nodeid
-        if self._is_worker or self.is_interrupted or test in self._failed:
+        if self._is_worker or self.is_interrupted or test in self._recorded:
             return
         if report.failed:
-            self._failed.add(test)
             crash = getattr(report.longrepr, "reprcrash", None)
             self._append(test, "failed", crash.message if crash else str(report.longrepr))
         elif report.skipped:
             self._skips[test] = getattr(report, "wasxfail", None) or report.longrepr[2].removeprefix("Skipped: ")
-        elif report.when == "teardown":
+        if not report.failed and report.when in ("teardown", "collect"):
             self._append(test, "skipped" if test in self._skips else "passed", self._skips.get(test, ""))
 
     def pytest_sessionfinish(self, session, exitstatus):
@@ -59,5 +63,6 @@ class Journal:
         return [json.loads(line)[0] for line in lines.splitlines()]
 
     def _append(self, *entry):
+        self._recorded.add(entry[0])
         with self.path.open("a") as file:
             file.write(json.dumps(entry) + "\n")
