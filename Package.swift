@@ -495,7 +495,7 @@ for target in package.targets where target.type == .executable {
 // An unoptimized module compiles in a third of the time or less, whereas optimizing for size saves nothing.
 // The release build optimizes every module that a message, a restore or an import passes through.
 let rarelyRunModules: Set = [
-    "AdminAPI", "AdminProtocol", "Alerting", "Console", "Doctor", "Monitoring", "WebUI", "warbler",
+    "AdminProtocol", "Alerting", "Console", "Doctor", "Monitoring", "WebUI", "warbler",
 ]
 // The test build optimizes only the modules in which the simulator spends its time.
 let simulatedModules: Set = [
