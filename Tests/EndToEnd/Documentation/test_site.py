@@ -32,7 +32,7 @@ def built(tmp_path_factory):
 def test_site_has_no_broken_link_and_no_unlisted_page(built):
     directory, done = built
     assert done.returncode == 0, done.stderr
-    assert "Formats/README.html" in (directory / "site/index.html").read_text()
+    assert "Formats/index.html" in (directory / "site/index.html").read_text()
 
 
 def test_build_reports_broken_links_and_unlisted_pages(tmp_path):
