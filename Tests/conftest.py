@@ -93,6 +93,12 @@ def pytest_collection_modifyitems(config, items):
     tier = config.option.tier
     config.hook.pytest_deselected(items=[item for item in items if not _is_in_tier(item, tier)])
     items[:] = [item for item in items if _is_in_tier(item, tier)]
+    for item in items:
+        # Each worker that runs one of these tests would otherwise set up the shared servers or packages again.
+        if "module_context" in item.fixturenames:
+            item.add_marker(pytest.mark.xdist_group(item.path.stem))
+        elif "packages" in item.fixturenames:
+            item.add_marker(pytest.mark.xdist_group("packages"))
     if tier == "long":
         for item in items:
             marker = item.get_closest_marker("long_timeout")
