@@ -26,15 +26,16 @@ activate_variant() {
     rm -rf "$SCRATCH" && mv -T "$VARIANTS/$1" "$SCRATCH"
 }
 
-# Fetches the packages for the first build of a checkout, and meanwhile checks the system's libraries.
-prepare_first_build() {
-    local fetch
-    [ ! -d "$PRODUCTS" ] || return 0
+# Checks the system's libraries before the first build and after their upgrade. Meanwhile, it fetches the packages.
+prepare_dependencies() {
+    local fetch checked=$VARIANTS/checked-libraries
+    ! cmp -s "$checked" <(library_versions) || return 0
     # The build reports a failure to fetch.
     swift package --scratch-path "$SCRATCH" resolve >/dev/null 2>&1 </dev/null &
     fetch=$!
     Deploy/check-libraries || { kill "$fetch" 2>/dev/null; return 1; }
-    wait "$fetch" || true
+    wait "$fetch"
+    library_versions >"$checked"
 }
 
 # Precompiles the C++ standard headers. The two copies of BoringSSL would spend half of their time on them.

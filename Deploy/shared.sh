@@ -82,6 +82,28 @@ install_missing_packages() {
     [ "${#missing[@]}" -eq 0 ] || install_packages "${missing[@]}"
 }
 
+# Prints a digest of the names and contents of the files that the given `find` expression selects.
+digest_files() (
+    cd "$ROOT" && find "$@" -type f -print0 2>/dev/null | LC_ALL=C sort -z | xargs -0r sha256sum | sha256sum | cut -c -32
+)
+
+# Prints a digest of the files that the programs are compiled from.
+source_digest() {
+    digest_files Package.swift Deploy/build Deploy/compiler.sh Sources Tests \
+        \( ! -path 'Tests/*' -o -name '*.swift' -o -name '*.[ch]' \)
+}
+
+# Prints the upstream version of each installed library. Debian's own revisions keep a library's interface.
+library_versions() {
+    dpkg-query -W -f '${Package} ${source:Upstream-Version}\n' "${BUILD_PACKAGES[@]}" 2>/dev/null |
+        grep -e '-dev ' || true
+}
+
+# Prints a digest of the versions of the libraries and of the Swift packages.
+dependency_digest() {
+    { library_versions; grep -s '"revision"' "$ROOT/Package.resolved"; } | sha256sum | cut -c -32
+}
+
 # Prints the comment at the top of the calling script and exits: with status 0 if the argument is --help.
 show_help() {
     sed -n '2,/^[^#]/s/^# \{0,1\}//p' "$SCRIPT"

@@ -14,7 +14,7 @@ ROOT = Path(__file__).resolve().parents[3]
 # Replaces `swift build`, which takes minutes. Like SwiftPM, it keeps the object files that exist. It links the real
 # CBuildInfo into a program that prints the commit.
 SWIFT = """#!/bin/sh
-[ "$1" != -print-target-info ] || exec {swift} "$1"
+case $1 in -print-target-info | --version) exec {swift} "$1" ;; esac
 [ "$1" = build ] || exit 0
 echo >>.build/compilations
 products=.build/variants/active/$(uname -m)-unknown-linux-gnu/release
@@ -23,6 +23,7 @@ for object in NIOCore.build/a.swift.o Main.build/a.swift.o; do
     [ -e "$products/$object" ] || echo "$WARBLER_BUILD" | tee "$products/$object" >>.build/objects
 done
 cc -O2 -I Sources/CLibraries/CBuildInfo/include -o "$products/warblerd" Sources/*/*/*.c
+cp "$products/warblerd" "$products/warbler"
 """
 MAIN = '#include <stdio.h>\n#include "CBuildInfo.h"\nint main(void) { puts(warbler_build_commit()); }\n'
 
@@ -92,6 +93,45 @@ def test_first_build_names_an_unsuitable_library_and_compiles_nothing(tmp_path):
         checkout.build()
     assert "The library Absent is missing" in failure.value.output and "absent.h" in failure.value.output
     assert not (tmp_path / ".build/compilations").exists()
+
+
+def _upgrade_rocksdb(checkout):
+    """Makes dpkg-query report a new version of the library, as after an upgrade of the distribution."""
+    query = checkout.root / "dpkg-query"
+    query.write_text(f'#!/bin/sh\n{shutil.which("dpkg-query")} "$@" | sed "s/^librocksdb-dev /&1/"\n')
+    query.chmod(0o755)
+
+
+def _resolve_packages(checkout):
+    (checkout.root / "Package.resolved").write_text('"revision" : "1"\n')
+
+
+def _edit_with_an_old_time(checkout):
+    checkout.main.write_text(MAIN + "\n")
+    os.utime(checkout.main, (0, 0))
+
+
+@pytest.mark.ci
+@pytest.mark.parametrize("change", [_upgrade_rocksdb, _resolve_packages, _edit_with_an_old_time])
+def test_run_builds_again_only_after_a_change(tmp_path, change):
+    checkout = Checkout(tmp_path)
+    assert "Building" in checkout.run("Deploy/run")
+    checkout.main.touch()
+    assert "Building" not in checkout.run("Deploy/run")
+    change(checkout)
+    assert "Building" in checkout.run("Deploy/run")
+    assert checkout.build() == ("unknown", 2)
+
+
+@pytest.mark.ci
+def test_libraries_are_checked_again_after_an_upgrade(tmp_path):
+    checkout = Checkout(tmp_path)
+    checkout.build()
+    (tmp_path / "Sources/CLibraries/CBuildInfo/Absent.c").write_text("#include <absent.h>\n")
+    _upgrade_rocksdb(checkout)
+    with pytest.raises(subprocess.CalledProcessError) as failure:
+        checkout.build()
+    assert "The library BuildInfo is missing" in failure.value.output
 
 
 @pytest.mark.timeout(300)
