@@ -98,23 +98,35 @@ use_python_tests() {
     PYTEST=("$ROOT/.venv-tests/bin/python" -m pytest --tier "$1" -k "$PATTERN")
 }
 
+# Prints a digest of the files that the tests depend on.
+tested_files() {
+    digest_files Package.swift README.md Deploy Sources Specs Tests .github \
+        \( -name __pycache__ -o -name .pytest_cache \) -prune -o
+}
+
 # Sets JOURNALS to a directory that survives an interruption. A run with the same tier, pattern and files
 # finds the results of the earlier parts there.
 keep_journals() {
     local digest
-    digest=$({
-        echo "$PATTERN ${WARBLER_SEED-} ${WARBLER_PREVIOUS_BIN-}"
-        find Package.swift README.md Deploy Sources Specs Tests .github \
-            \( -name __pycache__ -o -name .pytest_cache \) -prune -o -type f -print0 | LC_ALL=C sort -z |
-            xargs -0 sha256sum
-    } | sha256sum)
+    TESTED_FILES=$(tested_files)
+    digest=$(sha256sum <<<"$TESTED_FILES $PATTERN ${WARBLER_SEED-} ${WARBLER_PREVIOUS_BIN-}")
     JOURNALS=$RESULTS-${digest:0:16}
     mkdir -p "$JOURNALS" || exit 1
+    trap stop_if_edited EXIT
+}
+
+# Discards the journals and fails if a file has changed during the run, because the results would mix two versions.
+stop_if_edited() {
+    [ -n "$JOURNALS" ] && [ "$(tested_files)" != "$TESTED_FILES" ] || return 0
+    rm -rf "$JOURNALS" && JOURNALS=''
+    printf 'A file has changed during the run, so its results do not count. Run the command again.\n' >&2
+    exit 1
 }
 
 # python_tests NAME WORKERS MARKERS PATH…: runs the selected tests as one stage.
 python_tests() {
     local options=(--junit-xml "$RESULTS/$1.xml" -n "$2" -m "$3")
+    stop_if_edited
     if [ -n "$JOURNALS" ]; then
         ln -s "$JOURNALS/$1" "$RESULTS/$1.journal"
         options+=("--journal=$JOURNALS/$1" --continue-on-collection-errors)

@@ -56,9 +56,10 @@ class Checkout:
     def started(self):
         return (self.root / "started").read_text().split()
 
-    def interrupt(self, number):
+    def interrupt(self, number, before=lambda: None):
         with subprocess.Popen(self.command, cwd=self.root, env=self.environment, start_new_session=True) as run:
             eventually(lambda: "waits" in self.started() and self._recorded() == 3, "three tests have finished")
+            before()
             os.killpg(run.pid, number)
         (self.root / "continue").touch()
         (self.root / "started").write_text("")
@@ -97,5 +98,13 @@ def test_run_starts_again_after_a_file_has_changed(tmp_path):
     checkout = Checkout(tmp_path, 0)
     checkout.interrupt(signal.SIGKILL)
     (tmp_path / "Sources/New.swift").touch()
+    assert checkout.finish() == (1, "3 passed, 1 failed, 1 skipped")
+    assert len(checkout.started()) == 5
+
+
+def test_results_do_not_count_if_a_file_was_edited_during_the_run_and_then_restored(tmp_path):
+    checkout, edited = Checkout(tmp_path, 0), tmp_path / "Sources/New.swift"
+    checkout.interrupt(signal.SIGINT, before=edited.touch)
+    edited.unlink()
     assert checkout.finish() == (1, "3 passed, 1 failed, 1 skipped")
     assert len(checkout.started()) == 5

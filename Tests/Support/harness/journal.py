@@ -44,9 +44,10 @@ class Journal:
         if report.failed:
             crash = getattr(report.longrepr, "reprcrash", None)
             self._append(test, "failed", crash.message if crash else str(report.longrepr))
-        elif report.skipped:
+            return
+        if report.skipped:
             self._skips[test] = getattr(report, "wasxfail", None) or report.longrepr[2].removeprefix("Skipped: ")
-        if not report.failed and report.when in ("teardown", "collect"):
+        if report.when in ("teardown", "collect"):
             self._append(test, "skipped" if test in self._skips else "passed", self._skips.get(test, ""))
 
     def pytest_sessionfinish(self, session, exitstatus):
