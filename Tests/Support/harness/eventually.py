@@ -4,17 +4,22 @@ import asyncio
 import time
 
 
-def eventually(read, description, seconds=60, *, until=bool, interval=0.1):
+def eventually(read, description, seconds=60, *, until=bool, interval=None):
     """Calls `read` until its result satisfies `until`, and returns that result.
 
     After `seconds`, it fails with `description`, which states the expected condition, and the last result. With
     `math.inf`, only the test's time limit applies. An exception from `read` or `until` fails the test at once, so
     polling never hides an error.
+
+    Without an `interval`, the pause is 0.1 to 0.5 seconds, and longer after a slow read. Most slow reads start the CLI,
+    and a few tests that did so ten times per second would occupy both cores.
     """
-    deadline = time.monotonic() + seconds
+    began = time.monotonic()
+    deadline = began + seconds
     while not until(value := read()):
         _check(deadline, seconds, description, value)
-        time.sleep(interval)
+        time.sleep(min(max(0.1, 5 * (time.monotonic() - began)), 0.5) if interval is None else interval)
+        began = time.monotonic()
     return value
 
 
