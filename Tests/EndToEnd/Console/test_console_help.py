@@ -88,7 +88,7 @@ def test_help_needs_a_session_and_reads_no_other_file(console):
 
 
 def test_help_searches_like_the_cli_and_escapes_the_words(console):
-    session = console.sign_in("support")
+    session = console.sign_in("support", "searcher")
     assert 'name="guide"' in session.get("help").html
     for words in ("ReplaceFailedNode", 'replace failed node "><b>'):
         page = session.get(f"help?guide={quote(words)}")
