@@ -120,7 +120,11 @@ class Server:
         return json.loads(result.stdout)["result"]["bytes_read"]
 
     def bytes_for_new_node(self):
-        cluster = Cluster(self.context, 1, self.settings, first_node=self.node)
+        # With the short interval, the join causes another snapshot, which a slow node downloads in addition.
+        del self.settings["testing"]["snapshot_interval_seconds"]
+        self.node.stop()
+        self.node.write_config()
+        cluster = Cluster(self.context, 1, self.settings, first_node=self.node.start())
         ends = {number: one["last_index"] for number, one in data_partitions(self.node).items()}
         new = cluster.add(f"{self.name}-new")
         eventually(
