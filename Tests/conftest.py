@@ -25,6 +25,7 @@ pytest.register_assert_rewrite("harness")
 from harness.context import Context, child_pids  # noqa: E402
 from harness.journal import Journal  # noqa: E402
 from harness.node import release_ports  # noqa: E402
+from harness.spare_cpu import await_spare_cpu  # noqa: E402
 from harness.wire import Transport, hosts, secure_ports  # noqa: E402
 
 #: The contexts that are open now, and those of them that were open when a test failed.
@@ -106,6 +107,15 @@ def pytest_collection_modifyitems(config, items):
     # Slow tests start first, so that the workers finish together. Serial tests come last and keep their
     # order, because they share fixtures.
     items.sort(key=lambda item: 0 if item.get_closest_marker("serial") else -_time_limit(item))
+
+
+# This hook runs first, so that the wait does not count towards the test's time limit.
+@pytest.hookimpl(wrapper=True, tryfirst=True)
+def pytest_runtest_protocol():
+    # The shared servers of a module use CPU time even while their worker waits.
+    if not _open:
+        await_spare_cpu()
+    return (yield)
 
 
 @contextmanager
