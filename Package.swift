@@ -493,10 +493,9 @@ for target in package.targets where target.type == .executable {
 }
 
 // An unoptimized module compiles in a third of the time or less, whereas optimizing for size saves nothing.
-// The release build optimizes every module that a message, a restore or an import passes through.
-let rarelyRunModules: Set = [
-    "AdminProtocol", "Alerting", "Console", "Doctor", "Monitoring", "WebUI", "warbler",
-]
+// The release build optimizes every module that a message, a restore or an import passes through. It also
+// optimizes the server's other large modules, because `warblerd` must stay below 60 MB.
+let rarelyRunModules: Set = ["Alerting", "Doctor", "Monitoring", "warbler"]
 // The test build optimizes only the modules in which the simulator spends its time.
 let simulatedModules: Set = [
     "AuditLog", "ChangeFeeds", "Encryption", "KeyValue", "MatrixModel", "MatrixRules", "MessageLog",
