@@ -87,22 +87,36 @@ digest_files() (
     cd "$ROOT" && find "$@" -type f -print0 2>/dev/null | LC_ALL=C sort -z | xargs -0r sha256sum | sha256sum | cut -c -32
 )
 
-# Prints a digest of the files that the programs are compiled from.
+# Prints a digest of the files that program $1 is compiled from. Without an argument, it covers all programs.
 source_digest() {
-    digest_files Package.swift Deploy/build Deploy/compiler.sh Sources Tests \
+    local tests=Tests
+    case ${1-} in warbler | warblerd | warbler-convert) tests=Tests/Sanitizers/Hooks ;; esac
+    digest_files Package.swift Deploy/build Deploy/compiler.sh Sources "$tests" \
         \( ! -path 'Tests/*' -o -name '*.swift' -o -name '*.[ch]' \)
 }
 
-# Prints the upstream version of each installed library. Debian's own revisions keep a library's interface.
+# Prints the upstream versions of the installed libraries of program $1, or of all programs.
+# Debian's own revisions keep a library's interface.
 library_versions() {
-    dpkg-query -W -f '${Package} ${source:Upstream-Version}\n' "${BUILD_PACKAGES[@]}" 2>/dev/null |
-        grep -e '-dev ' || true
+    local packages=("${BUILD_PACKAGES[@]}")
+    case ${1-} in warbler | warblerd) ;; *) packages+=("${CONVERT_PACKAGES[@]}") ;; esac
+    dpkg-query -W -f '${Package} ${source:Upstream-Version}\n' "${packages[@]}" 2>/dev/null | grep -e '-dev ' || true
 }
 
-# Prints a digest of the versions of the libraries and of the Swift packages.
-dependency_digest() {
-    { library_versions; grep -s '"revision"' "$ROOT/Package.resolved"; } | sha256sum | cut -c -32
+# Prints the sources, the libraries and the Swift packages that program $1 would be built from now.
+current_inputs() {
+    source_digest "$1"
+    library_versions "$1"
+    grep -s '"revision"' "$ROOT/Package.resolved" || true
 }
+
+# Records that the program at path $1 was built from the current inputs.
+record_inputs() { current_inputs "${1##*/}" >"${1%/*}/.${1##*/}.inputs"; }
+
+forget_inputs() { rm -f "${1%/*}/.${1##*/}.inputs"; }
+
+# Succeeds if the program at path $1 exists and was built from the current inputs.
+has_current_inputs() { [ -x "$1" ] && cmp -s "${1%/*}/.${1##*/}.inputs" <(current_inputs "${1##*/}"); }
 
 # Prints the comment at the top of the calling script and exits: with status 0 if the argument is --help.
 show_help() {

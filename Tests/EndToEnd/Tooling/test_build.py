@@ -117,10 +117,32 @@ def test_run_builds_again_only_after_a_change(tmp_path, change):
     checkout = Checkout(tmp_path)
     assert "Building" in checkout.run("Deploy/run")
     checkout.main.touch()
+    (tmp_path / "Tests/NewTests.swift").touch()
     assert "Building" not in checkout.run("Deploy/run")
     change(checkout)
     assert "Building" in checkout.run("Deploy/run")
     assert checkout.build() == ("unknown", 2)
+
+
+@pytest.mark.ci
+def test_run_without_swift_uses_the_previous_build_only_if_it_starts(tmp_path):
+    checkout = Checkout(tmp_path)
+    checkout.run("Deploy/run")
+    _resolve_packages(checkout)
+    tools = tmp_path / "tools"
+    tools.mkdir()
+    for tool in Path("/usr/bin").iterdir():
+        if tool.name != "swift":
+            (tools / tool.name).symlink_to(tool)
+
+    def run():
+        return subprocess.run([tmp_path / "Deploy/run"], env={"PATH": tools}, capture_output=True, text=True)
+
+    assert "Using the previous build" in run().stdout
+    # The loader exits with this status if a library is missing.
+    (tmp_path / ".build-server/warblerd").write_text("#!/bin/sh\nexit 127\n")
+    refused = run()
+    assert refused.returncode == 1 and "Swift 6.2 or later is not in PATH" in refused.stderr
 
 
 @pytest.mark.ci

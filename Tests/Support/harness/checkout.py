@@ -19,12 +19,10 @@ def create_checkout(root):
     for name in ("Deploy", "Specs"):
         shutil.copytree(ROOT / name, root / name)
     (root / "Package.swift").touch()
-    script = '. Deploy/shared.sh; echo "$(source_digest) $(dependency_digest)"'
-    inputs = subprocess.check_output(["bash", "-c", script], cwd=root)
     for name in ("warblerd", "warbler"):
-        (root / ".build-server" / f".{name}.sources").write_bytes(inputs)
         # The user may have no access to the real checkout, so a symbolic link would not work.
         shutil.copy(binary(name), root / ".build-server" / name)
+        subprocess.run(["bash", "-c", f". Deploy/shared.sh; record_inputs .build-server/{name}"], cwd=root, check=True)
 
 
 def printed_link(output):
