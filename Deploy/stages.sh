@@ -111,15 +111,16 @@ keep_journals() {
     TESTED_FILES=$(tested_files)
     digest=$(sha256sum <<<"$TESTED_FILES $PATTERN ${WARBLER_SEED-} ${WARBLER_PREVIOUS_BIN-}")
     JOURNALS=$RESULTS-${digest:0:16}
-    mkdir -p "$JOURNALS" || exit 1
+    mkdir -p "$JOURNALS" && tar -C "$JOURNALS" -cf "$RESULTS/earlier-parts.tar" . || exit 1
     trap stop_if_edited EXIT
 }
 
-# Discards the journals and fails if a file has changed during the run, because the results would mix two versions.
+# Fails if a file has changed during this part of the run, and discards the part's results, which mix two versions.
 stop_if_edited() {
     [ -n "$JOURNALS" ] && [ "$(tested_files)" != "$TESTED_FILES" ] || return 0
-    rm -rf "$JOURNALS" && JOURNALS=''
-    printf 'A file has changed during the run, so its results do not count. Run the command again.\n' >&2
+    rm -f "$JOURNALS"/* && tar -C "$JOURNALS" -xf "$RESULTS/earlier-parts.tar"
+    JOURNALS=''
+    printf 'A file has changed, so the results since the last start do not count. Run the command again.\n' >&2
     exit 1
 }
 

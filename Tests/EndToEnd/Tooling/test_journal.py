@@ -108,3 +108,13 @@ def test_results_do_not_count_if_a_file_was_edited_during_the_run_and_then_resto
     edited.unlink()
     assert checkout.finish() == (1, "3 passed, 1 failed, 1 skipped")
     assert len(checkout.started()) == 5
+
+
+def test_edit_during_a_later_part_keeps_the_results_of_the_earlier_parts(tmp_path):
+    checkout, edited = Checkout(tmp_path, 0), tmp_path / "Sources/New.swift"
+    checkout.interrupt(signal.SIGKILL)
+    (tmp_path / "continue").unlink()
+    checkout.interrupt(signal.SIGINT, before=edited.touch)
+    edited.unlink()
+    assert checkout.finish() == (1, "3 passed, 1 failed, 1 skipped")
+    assert checkout.started() == ["waits", "last"]
