@@ -4,6 +4,7 @@ Environment variables:
     WARBLER_BIN       The directory that holds warblerd and warbler (default: .build-test).
     WARBLER_PREVIOUS_BIN  The directory that holds the programs of the previous release (default: an imitation).
     WARBLER_TIER      The tier, if Deploy/test runs the tests and has therefore selected the build.
+    WARBLER_STEADY_WORKERS  The number of workers that never wait for spare CPU time (default: all).
     WARBLER_SHARED    The directory that holds third-party test data.
     WARBLER_KEEP=1    Keep the scratch directories of failed tests.
     WARBLER_PICTURES  A directory for screenshots.
@@ -95,11 +96,9 @@ def pytest_collection_modifyitems(config, items):
     config.hook.pytest_deselected(items=[item for item in items if not _is_in_tier(item, tier)])
     items[:] = [item for item in items if _is_in_tier(item, tier)]
     for item in items:
-        # Each worker that runs one of these tests would otherwise set up the shared servers or packages again.
-        if "module_context" in item.fixturenames:
+        # Each worker that runs one of these tests would otherwise set up the module's fixtures again.
+        if any(definitions[-1].scope == "module" for definitions in item._fixtureinfo.name2fixturedefs.values()):
             item.add_marker(pytest.mark.xdist_group(item.path.stem))
-        elif "packages" in item.fixturenames:
-            item.add_marker(pytest.mark.xdist_group("packages"))
     if tier == "long":
         for item in items:
             marker = item.get_closest_marker("long_timeout")

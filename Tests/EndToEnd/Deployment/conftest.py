@@ -1,5 +1,7 @@
 """Fixtures of the tests that install Warbler in the ways that administrators do."""
 
+import fcntl
+
 import pytest
 
 from harness.container import cached_image
@@ -14,9 +16,14 @@ def base_tarball():
 
 
 @pytest.fixture(scope="session")
-def packages(tmp_path_factory):
-    """The directory that holds the Debian packages of the programs under test."""
-    return package(tmp_path_factory.mktemp("packages"), "deb")
+def packages(tmp_path_factory, worker_id):
+    """The directory that holds the Debian packages of the programs under test. All workers of a run share it."""
+    own = tmp_path_factory.getbasetemp()
+    output = (own if worker_id == "master" else own.parent) / "packages"
+    with output.with_suffix(".lock").open("w") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        # Deploy/package writes the checksums last.
+        return output if (output / "SHA256SUMS").exists() else package(output, "deb")
 
 
 @pytest.fixture(scope="session")

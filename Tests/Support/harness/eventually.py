@@ -18,18 +18,24 @@ def eventually(read, description, seconds=60, *, until=bool, interval=None):
     deadline = began + seconds
     while not until(value := read()):
         _check(deadline, seconds, description, value)
-        time.sleep(min(max(0.1, 5 * (time.monotonic() - began)), 0.5) if interval is None else interval)
+        time.sleep(_pause(began, 0.1) if interval is None else interval)
         began = time.monotonic()
     return value
 
 
 async def eventually_async(read, description, seconds=60):
     """Like `eventually`, but other tasks run between the calls of `read`."""
-    deadline = time.monotonic() + seconds
+    began = time.monotonic()
+    deadline = began + seconds
     while not (value := read()):
         _check(deadline, seconds, description, value)
-        await asyncio.sleep(0.05)
+        await asyncio.sleep(_pause(began, 0.05))
+        began = time.monotonic()
     return value
+
+
+def _pause(read_began, seconds_min):
+    return min(max(seconds_min, 5 * (time.monotonic() - read_began)), 0.5)
 
 
 def _check(deadline, seconds, description, value):

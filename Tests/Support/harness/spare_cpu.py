@@ -27,8 +27,9 @@ def _runnable_threads():
 
 
 def await_spare_cpu():
-    """Waits until the machine has time for another test. One worker more than there are cores never waits."""
-    if int(os.environ.get("PYTEST_XDIST_WORKER", "gw0").removeprefix("gw")) <= _CORES:
+    """Waits until the machine has time for another test. Only the workers beyond the steady ones wait."""
+    worker = int(os.environ.get("PYTEST_XDIST_WORKER", "gw0").removeprefix("gw"))
+    if worker < float(os.environ.get("WARBLER_STEADY_WORKERS", "inf")):
         return
     with open(__file__) as turn:
         # The workers take turns, so that each one sees the load that the previous one has added.
