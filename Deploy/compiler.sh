@@ -15,14 +15,14 @@ activate_variant() {
     local previous module
     previous=$(cat "$SCRATCH/variant" 2>/dev/null)
     [ "$previous" != "$1" ] || return 0
-    [ -z "$previous" ] || mv -T "$SCRATCH" "$VARIANTS/$previous" || return 1
     if [ ! -d "$VARIANTS/$1" ]; then
         rm -rf "$VARIANTS/new" && mkdir -p "$VARIANTS/new" || return 1
-        [ -z "$previous" ] || cp -a "$VARIANTS/$previous/." "$VARIANTS/new" || return 1
+        [ -z "$previous" ] || cp -a "$SCRATCH/." "$VARIANTS/new" || return 1
         # The flags of Warbler's Swift modules differ between the variants.
         for module in Sources/*/*; do rm -f "$VARIANTS/new/$RELEASE/${module##*/}.build/"*.swift.o; done
         echo "$1" >"$VARIANTS/new/variant" && mv -T "$VARIANTS/new" "$VARIANTS/$1" || return 1
     fi
+    [ -z "$previous" ] || mv -T "$SCRATCH" "$VARIANTS/$previous" || return 1
     rm -rf "$SCRATCH" && mv -T "$VARIANTS/$1" "$SCRATCH"
 }
 

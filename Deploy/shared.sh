@@ -83,8 +83,10 @@ install_missing_packages() {
 }
 
 # Prints a digest of the names and contents of the files that the given `find` expression selects.
+# It ignores the swap and backup files of editors.
 digest_files() (
-    cd "$ROOT" && find "$@" -type f -print0 2>/dev/null | LC_ALL=C sort -z | xargs -0r sha256sum | sha256sum | cut -c -32
+    cd "$ROOT" && find "$@" -type f ! -name '.*.sw?' ! -name '*~' ! -name '#*#' -print0 2>/dev/null |
+        LC_ALL=C sort -z | xargs -0r sha256sum | sha256sum | cut -c -32
 )
 
 # Prints a digest of the files that program $1 is compiled from. Without an argument, it covers all programs.

@@ -8,7 +8,7 @@ cd "$ROOT" || exit 1
 
 # begin TIER: empties the tier's result directory and sets RESULTS.
 begin() {
-    RESULTS=$ROOT/.build-cache/results/$1 JOURNALS=''
+    RESULTS=$ROOT/.build-cache/results/$1 JOURNALS='' TESTED_FILES=$(tested_files)
     mkdir -p "$RESULTS" && exec 7>"$RESULTS.lock" || exit 1
     if ! flock -n 7; then
         printf 'This test tier is already running in this checkout. Wait for it to finish.\n' >&2
@@ -104,12 +104,12 @@ tested_files() {
         \( -name __pycache__ -o -name .pytest_cache \) -prune -o
 }
 
-# Sets JOURNALS to a directory that survives an interruption. A run with the same tier, pattern and files
-# finds the results of the earlier parts there.
+# Sets JOURNALS to a directory that survives an interruption. A run with the same tier, pattern, files and
+# dependencies finds the results of the earlier parts there. Call this after the build, which resolves the packages.
 keep_journals() {
     local digest
-    TESTED_FILES=$(tested_files)
-    digest=$(sha256sum <<<"$TESTED_FILES $PATTERN ${WARBLER_SEED-} ${WARBLER_PREVIOUS_BIN-}")
+    digest=$(sha256sum <<<"$TESTED_FILES $(current_inputs "$UNIT_TESTS") $(swift_version)
+        $PATTERN ${WARBLER_SEED-} ${WARBLER_PREVIOUS_BIN-}")
     JOURNALS=$RESULTS-${digest:0:16}
     mkdir -p "$JOURNALS" && tar -C "$JOURNALS" -cf "$RESULTS/earlier-parts.tar" . || exit 1
     trap stop_if_edited EXIT
@@ -146,6 +146,7 @@ run_pytest() {
 
 # Prints the summary and exits with the status of the whole run. The next run starts from the beginning.
 finish() {
+    stop_if_edited
     Tests/report "$RESULTS" "$SECONDS" "${PATTERN-}"
     local status=$?
     [ -z "$JOURNALS" ] || rm -rf "$JOURNALS"

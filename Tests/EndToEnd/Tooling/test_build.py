@@ -91,7 +91,7 @@ def test_first_build_names_an_unsuitable_library_and_compiles_nothing(tmp_path):
     (tmp_path / "Sources/CLibraries/CAbsent/CAbsent.c").write_text("#include <absent.h>\n")
     with pytest.raises(subprocess.CalledProcessError) as failure:
         checkout.build()
-    assert "The library Absent is missing" in failure.value.output and "absent.h" in failure.value.output
+    assert "Cannot compile CAbsent" in failure.value.output and "absent.h" in failure.value.output
     assert not (tmp_path / ".build/compilations").exists()
 
 
@@ -153,7 +153,7 @@ def test_libraries_are_checked_again_after_an_upgrade(tmp_path):
     _upgrade_rocksdb(checkout)
     with pytest.raises(subprocess.CalledProcessError) as failure:
         checkout.build()
-    assert "The library BuildInfo is missing" in failure.value.output
+    assert "Cannot compile CBuildInfo" in failure.value.output
 
 
 @pytest.mark.timeout(300)

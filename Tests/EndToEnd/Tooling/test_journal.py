@@ -94,12 +94,13 @@ def test_files_that_fail_or_skip_on_import_are_counted_once(tmp_path, workers):
     assert checkout.finish() == (1, "3 passed, 2 failed, 2 skipped")
 
 
-def test_run_starts_again_after_a_file_has_changed(tmp_path):
+@pytest.mark.parametrize("file, tests", [("Sources/New.swift", 5), ("Package.resolved", 5), ("Sources/.A.swift.swp", 2)])
+def test_run_starts_again_only_after_a_source_or_a_package_has_changed(tmp_path, file, tests):
     checkout = Checkout(tmp_path, 0)
     checkout.interrupt(signal.SIGKILL)
-    (tmp_path / "Sources/New.swift").touch()
+    (tmp_path / file).write_text('"revision"')
     assert checkout.finish() == (1, "3 passed, 1 failed, 1 skipped")
-    assert len(checkout.started()) == 5
+    assert len(checkout.started()) == tests
 
 
 def test_results_do_not_count_if_a_file_was_edited_during_the_run_and_then_restored(tmp_path):
@@ -114,7 +115,11 @@ def test_edit_during_a_later_part_keeps_the_results_of_the_earlier_parts(tmp_pat
     checkout, edited = Checkout(tmp_path, 0), tmp_path / "Sources/New.swift"
     checkout.interrupt(signal.SIGKILL)
     (tmp_path / "continue").unlink()
-    checkout.interrupt(signal.SIGINT, before=edited.touch)
+    with subprocess.Popen(checkout.command, cwd=tmp_path, env=checkout.environment) as run:
+        eventually(lambda: "waits" in checkout.started(), "the last stage runs")
+        edited.touch()
+        (tmp_path / "continue").touch()
+    assert run.returncode == 1
     edited.unlink()
     assert checkout.finish() == (1, "3 passed, 1 failed, 1 skipped")
-    assert checkout.started() == ["waits", "last"]
+    assert checkout.started() == ["waits", "last"] * 2
