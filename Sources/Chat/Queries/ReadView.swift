@@ -12,6 +12,8 @@ package struct ReadView: Sendable {
     let store: StoreView
     /// Limits the unread counts of a request that covers all of one user's rooms.
     var unreadPool: UnreadBudget.Pool?
+    /// Limits the work of a sync pass that runs on an event loop.
+    var eventLoopBudget: EventLoopBudget?
     /// Limits the memory of a sync response.
     var syncMemory: SyncMemory.Reservation?
     /// False for `ReadService.syncFromRows`.

@@ -34,9 +34,10 @@ package struct EventFilter: Hashable, Sendable {
     }
 
     /// The cost of filtering one event, measured in scanned rows.
-    package var rowCost: Int {
-        1 + (notTypes.patternCount + (types?.patternCount ?? 0)) / 8
-    }
+    package var rowCost: Int { 1 + patternCount / 8 }
+
+    /// The number of wildcard patterns, each of which is tested against the type of every event.
+    package var patternCount: Int { notTypes.patternCount + (types?.patternCount ?? 0) }
 
     package func permits(room: RoomID) -> Bool {
         if notRooms.contains(room) { return false }

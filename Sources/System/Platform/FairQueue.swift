@@ -51,6 +51,17 @@ package final class FairQueue: Sendable {
         if isFirst { wrap(job, for: user)() }
     }
 
+    /// Runs a short job on the calling thread, which need not belong to the pool, and charges it
+    /// like any other. Returns nil without running it if the user already has an active job.
+    package func runIfIdle<Value>(for user: ByteString, _ job: () -> Value) -> Value? {
+        let isIdle = waiting.withLock { waiting in
+            guard waiting[user] == nil else { return false }
+            waiting[user] = []
+            return true
+        }
+        return isIdle ? perform(job, for: user) : nil
+    }
+
     /// Submits the jobs of many users as one batch.
     package func submit(all jobs: [(user: ByteString, job: Job)]) {
         let first = waiting.withLock { waiting in
@@ -79,18 +90,22 @@ package final class FairQueue: Sendable {
     }
 
     private func wrap(_ job: @escaping Job, for user: ByteString) -> Job {
-        { [self] in
-            let start = meter?.threadTime() ?? 0
-            job()
-            if let meter { meter.charge(user, meter.threadTime() - start) }
-            let next = waiting.withLock { waiting -> Job? in
-                guard let jobs = waiting[user], !jobs.isEmpty else {
-                    waiting[user] = nil
-                    return nil
-                }
-                return waiting[user]!.removeFirst()
+        { [self] in perform(job, for: user) }
+    }
+
+    /// Runs and charges the user's active job, and then begins the user's next one.
+    private func perform<Value>(_ job: () -> Value, for user: ByteString) -> Value {
+        let start = meter?.threadTime() ?? 0
+        let value = job()
+        if let meter { meter.charge(user, meter.threadTime() - start) }
+        let next = waiting.withLock { waiting -> Job? in
+            guard let jobs = waiting[user], !jobs.isEmpty else {
+                waiting[user] = nil
+                return nil
             }
-            if let next { begin(next, for: user) }
+            return waiting[user]!.removeFirst()
         }
+        if let next { begin(next, for: user) }
+        return value
     }
 }

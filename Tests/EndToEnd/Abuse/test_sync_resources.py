@@ -1,5 +1,6 @@
-"""One account's syncs cannot occupy a node's network threads or its memory."""
+"""One account's requests cannot occupy a node's network threads or its memory."""
 
+from contextlib import contextmanager
 from pathlib import Path
 
 import pytest
@@ -16,16 +17,62 @@ def _cpu_nanoseconds(node):
     return sum(time for name, time in threads if name.startswith("NIO-")), sum(time for _, time in threads)
 
 
+@contextmanager
+def _mostly_off_the_event_loops(node):
+    before = _cpu_nanoseconds(node)
+    yield
+    loops, total = (end - start for start, end in zip(before, _cpu_nanoseconds(node)))
+    assert 0 < loops < total / 3, f"the event loops used {loops / total:.0%} of the CPU time"
+
+
 def test_large_sliding_sync_requests_are_not_parsed_on_an_event_loop(context):
     node = context.node().start()
     anna = Client.register(node.port, "anna")
     filters = {"not_room_types": [str(number) for number in range(1_000)]}
     body = {"lists": {str(number): {"filters": filters} for number in range(64)}}
-    before = _cpu_nanoseconds(node)
-    for _ in range(10):
-        anna.slide(body)
-    loops, total = (end - start for start, end in zip(before, _cpu_nanoseconds(node)))
-    assert 0 < loops < total / 3, f"the event loops used {loops / total:.0%} of the CPU time"
+    with _mostly_off_the_event_loops(node):
+        for _ in range(10):
+            anna.slide(body)
+    node.stop()
+
+
+def test_oversized_messages_are_not_parsed_on_an_event_loop(context):
+    node = context.node().start()
+    anna = Client.register(node.port, "anna")
+    path = anna.room_path(anna.create_room(), "send/org.large/1")
+    content = {str(outer): {str(inner * 7919 % 1_000): 0 for inner in range(1_000)} for outer in range(60)}
+    with _mostly_off_the_event_loops(node):
+        for _ in range(10):
+            with pytest.raises(Refused, match="413 M_TOO_LARGE"):
+                anna.put(path, content)
+    node.stop()
+
+
+@pytest.mark.ci
+def test_sync_that_resumes_with_an_expensive_filter_leaves_the_event_loop(context):
+    node = context.node().start()
+    anna = Client.register(node.port, "anna")
+    other_device = Client.login(node.port, "anna")
+    rooms = [anna.create_room() for _ in range(8)]
+    patterns = [f"*{'a' * 120}{number}*" for number in range(100)]
+    definition = {"room": {"timeline": {"types": patterns[:50], "not_types": patterns[50:]}}}
+    filter_id = anna.post(f"/_matrix/client/v3/user/{anna.user}/filter", definition)["filter_id"]
+
+    def sync(since):
+        return anna.get(f"/_matrix/client/v3/sync?filter={filter_id}&timeout=1&since={since}")["next_batch"]
+
+    since = anna.sync()["next_batch"]
+    # Only a response with updates leaves a position from which a later sync can resume.
+    anna.set_account_data("org.example", {})
+    since = sync(since)
+    for room in rooms:
+        for number in range(60):
+            other_device.put(other_device.room_path(room, f"send/{'a' * 255}/{number}"), {})
+    # This sync fills the cache of the rooms' newest events.
+    other_device.sync(since=since)
+    with _mostly_off_the_event_loops(node):
+        for _ in range(10):
+            sync(since)
     node.stop()
 
 

@@ -28,6 +28,20 @@ struct PerUserSchedulingTests {
         #expect(order[1] == "other")
     }
 
+    @Test("A job on the calling thread is charged, and never runs beside another job of its user")
+    func jobOnCallingThread() {
+        let log = JobLog()
+        let queue = FairQueue(
+            on: { job in log.waiting.withLock { $0.append(job) } },
+            meter: .init(threadTime: { 0 }) { user, _ in log.done.withLock { $0.append(user.raw) } }
+        )
+        queue.submit(for: "busy") {}
+        #expect(queue.runIfIdle(for: "busy") { 1 } == nil)
+        #expect(queue.runIfIdle(for: "idle") { 1 } == 1)
+        #expect(queue.runIfIdle(for: "idle") { 2 } == 2)
+        #expect(log.done.withLock { $0 } == ["idle", "idle"])
+    }
+
     @Test("Short jobs, such as the chunks of a file, add up to a charge")
     func shortJobs() {
         let log = JobLog()

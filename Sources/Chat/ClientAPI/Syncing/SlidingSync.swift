@@ -15,13 +15,6 @@ extension Endpoint {
         counts: .sync,
         options: .whileSuspended,
         work: .startWithServices { call, responder, services in
-            // Parsing a large body on the event loop would delay the other clients of that loop.
-            guard call.request.body.count <= SlidingRequest.smallBodyBytesMax else {
-                return call.run(responder) {
-                    call.wait(try call.slidingRequest(), responder, in: services.syncs)
-                    return nil
-                }
-            }
             do throws(MatrixError) {
                 call.wait(try call.slidingRequest(), responder, in: services.syncs)
             } catch {

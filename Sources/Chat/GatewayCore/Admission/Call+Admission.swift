@@ -83,8 +83,17 @@ extension Call {
         }
     }
 
+    /// The largest body that a handler may parse on an event loop. Few messages are longer.
+    private static let eventLoopBodyBytesMax = 4_096
+
     private func startHandler(_ responder: Responder) {
         switch endpoint.work {
+        case .start(let start) where request.body.count > Self.eventLoopBodyBytesMax:
+            run(responder) {
+                try await reconfirmIfLate()
+                start(self, responder)
+                return nil
+            }
         case .start(let start):
             responder.trace.enter(.handler)
             start(self, responder)

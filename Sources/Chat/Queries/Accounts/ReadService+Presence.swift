@@ -104,6 +104,8 @@ extension SyncFetch {
             }
         )
         guard !updates.events.isEmpty else { return updates.cursor }
+        // A presence event has about this many bytes.
+        try view.eventLoopBudget?.spend(updates.events.count * 200)
         let ignored = account.preferences.ignored
         if wanted.senders != nil || !wanted.notSenders.isEmpty || !ignored.isEmpty {
             updates.events.removeAll {

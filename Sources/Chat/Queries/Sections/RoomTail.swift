@@ -151,6 +151,16 @@ final class RoomTail: Sendable {
         return events[min(first, last)..<last]
     }
 
+    /// Returns the work of filtering and serialising a range, in the units of `EventLoopBudget`.
+    func work(in range: Range<StreamPosition>, filter: SyncFilter) -> Int {
+        let patterns = filter.timeline.patternCount + filter.state.patternCount
+        // The state filter also tests the member event of each sender.
+        let memberTypeBytes = "m.room.member".utf8.count
+        return (events(from: range.lowerBound, to: range.upperBound) ?? []).reduce(0) {
+            $0 + $1.cost + patterns * ($1.event.type.raw.utf8.count + memberTypeBytes)
+        }
+    }
+
     func stateEvents(in range: Range<StreamPosition>) -> [Event] {
         guard range.lowerBound < stateEnd else { return [] }
         return stateEvents.filter { range.contains($0.position) }

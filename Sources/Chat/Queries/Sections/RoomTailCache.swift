@@ -91,6 +91,7 @@ extension ReadView {
             ),
             tail.start <= range.lowerBound, tail.head.lastExpiry <= until
         else { return nil }
+        try eventLoopBudget?.spend(tail.work(in: range, filter: request.filter.filter))
         let rows = RoomRows(roomID, tail.room, reader, service.renderer)
         let counter = service.caches.unread
         guard let unread = try counter.count(request, in: rows, range, tail, pool: unreadPool)

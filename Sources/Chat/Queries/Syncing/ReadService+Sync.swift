@@ -367,7 +367,7 @@ extension ReadService {
             let listening = try listen(sync, isPeek: isPeek)
             var view = isPeek ? peek() : view()
             view.usesRoomTails = sync.usesRoomTails
-            view.unreadPool = UnreadBudget.Pool(mayBlock: !isPeek)
+            view.unreadPool = UnreadBudget.Pool(eventLoop: view.eventLoopBudget)
             view.syncMemory = syncMemory.reservation()
             // Rooms in these partitions are not reported as left. They resume when the partition is
             // back in service.
@@ -437,7 +437,7 @@ extension ReadService {
     }
 
     /// Runs a pass on in-memory data only, for callers that must not block, such as an event loop.
-    /// Returns nil if that is not sufficient.
+    /// Returns nil if that is not sufficient, or if the pass exceeds its `EventLoopBudget`.
     func peek(_ sync: PreparedSync) -> SyncPass? {
         guard case .completed(let syncPass)? = try? syncPass(sync, isLast: false, isPeek: true)
         else {
@@ -446,7 +446,11 @@ extension ReadService {
         return syncPass
     }
 
-    private func peek() -> ReadView { ReadView(service: self, store: view().store.withoutRows()) }
+    private func peek() -> ReadView {
+        var view = ReadView(service: self, store: view().store.withoutRows())
+        view.eventLoopBudget = EventLoopBudget()
+        return view
+    }
 
     private static let peekRoomsMax = 64
 

@@ -385,8 +385,10 @@ final class SyncFetch {
     /// Returns the size limit for the next room's timeline in a response that already has `written`
     /// bytes.
     ///
-    /// - Throws: An error if those bytes exceed the node's memory budget for syncs.
-    func timelineBytes(after written: Int) throws(MatrixError) -> Int {
+    /// - Throws: An error if those bytes exceed the node's memory budget for syncs, or the
+    ///   budget of an event loop.
+    func timelineBytes(after written: Int) throws -> Int {
+        try view.eventLoopBudget?.checkResponse(bytes: written)
         try view.syncMemory?.resize(to: written)
         return max(1, service.settings.syncBytesMax - written)
     }

@@ -8,8 +8,8 @@ import Synchronization
 /// waiting requests can share instances.
 package final class SlidingRequest: Sendable {
     let parameters: SlidingSyncParameters
-    /// The largest body that is cached, or parsed on an event loop. Few clients send a longer one.
-    package static let smallBodyBytesMax = 4_096
+    /// The largest body that is cached. Few clients send a longer one.
+    static let smallBodyBytesMax = 4_096
     /// Whether the request is small enough to cache.
     package let isCacheable: Bool
     package init(_ parameters: SlidingSyncParameters, isCacheable: Bool = true) {

@@ -6,14 +6,10 @@ import Synchronization
 final class UnreadBudget {
     /// The work that all counts of one request may take together: about a second in the worst case.
     final class Pool: Sendable {
-        fileprivate let workLeft: Atomic<Int>
-        fileprivate let mayBlock: Bool
+        fileprivate let workLeft = Atomic(256 << 20)
+        fileprivate let eventLoop: EventLoopBudget?
 
-        /// - Parameter mayBlock: False on an event loop, which permits about a millisecond of work.
-        init(mayBlock: Bool = true) {
-            self.mayBlock = mayBlock
-            workLeft = Atomic(mayBlock ? 256 << 20 : 256 << 10)
-        }
+        init(eventLoop: EventLoopBudget? = nil) { self.eventLoop = eventLoop }
     }
 
     private static let roomLimit = 64 << 20
@@ -45,8 +41,7 @@ final class UnreadBudget {
 
     /// Throws if `work` is too much for an event loop, so that a request thread repeats the count.
     func checkBlocking(_ work: Int) throws(WouldBlock) {
-        guard let pool, !pool.mayBlock else { return }
-        if work > pool.workLeft.load(ordering: .relaxed) { throw WouldBlock() }
+        try pool?.eventLoop?.spend(work)
     }
 
     /// Whether the count ended early because other rooms had emptied the pool. Such a count must not

@@ -161,9 +161,10 @@ package final class SyncWaiter: Sendable {
         case .begin: execute(for: poll) { self.begin(poll) }
         case .syncPass(let sync):
             // A peek would overtake the polls that are waiting for a thread.
-            if service.feed.isOverloaded || !peek(poll, sync) {
-                execute(for: poll) { self.syncPass(poll, sync) }
-            }
+            let isDone =
+                !service.feed.isOverloaded
+                && fairQueue.runIfIdle(for: ByteString(poll.userID)) { peek(poll, sync) } == true
+            if !isDone { execute(for: poll) { self.syncPass(poll, sync) } }
         }
         return SyncTicket(poll: poll)
     }
