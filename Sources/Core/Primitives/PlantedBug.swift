@@ -62,6 +62,8 @@ package enum PlantedBug: String, CaseIterable, Sendable {
     case queuedPollNotWoken = "queued-poll-not-woken"
     /// A poll that times out returns its stored response, without the queued background changes.
     case timeoutSkipsQueue = "timeout-skips-queue"
+    /// A partition that loses one of three voters continues with one voter instead of two.
+    case secondVoterDropped = "second-voter-dropped"
 
     /// The enabled bug. Only the simulator sets it, before anything else runs.
     package nonisolated(unsafe) static var active: PlantedBug?

@@ -1,6 +1,7 @@
 import GatewayCore
 import MatrixModel
 import Platform
+import Primitives
 import Synchronization
 import Testing
 

@@ -53,7 +53,7 @@ struct PlacementHistory {
         let staying = nodes.values.count { !$0.isDraining }
         let voters = groups[0].members.voters
         try #require(!groups[0].members.isJoint, "seed \(seed)")
-        try #require([1, 3, 5].contains(voters.count), "seed \(seed)")
+        try #require([1, 3, 5].contains(voters.count) || voters.count == 2 && staying < 3, "seed \(seed)")
         if staying >= 3 {
             try #require(voters.count == Placement.voterCount(of: staying), "seed \(seed)")
             try #require(!voters.contains { nodes[$0.node.raw]!.isDraining }, "seed \(seed)")
@@ -148,7 +148,8 @@ struct PlacementHistory {
         case .change(let change)?:
             let before = group.members
             group.members = try before.applying(change)
-            try #require([1, 3, 5].contains(group.members.voters.count), "seed \(seed)")
+            let counts = before.voters.count == 1 ? [1, 2, 3, 5] : [2, 3, 5]
+            try #require(counts.contains(group.members.voters.count), "seed \(seed)")
             if index == 0, before.voters.count >= 3, group.members.voters.count < 3 {
                 try #require(nodes.values.count { !$0.isDraining } < 3, "seed \(seed)")
             }

@@ -133,14 +133,24 @@ struct PlacementTests {
         Case(
             voters: [1, 2, 3],
             nodes: "1 2",
-            chosen: [1],
-            step: change((.addLearner, 2), (.remove, 3))
+            chosen: [1, 2],
+            step: .change(ConfigurationChange([.init(.remove, ReplicaID(3))]))
         ),
         Case(voters: [1], learners: [2], nodes: "1", chosen: [1], step: change((.remove, 2))),
         // The group waits for a replacement that is not ready, and does not shrink to one voter.
         Case(voters: [1, 2, 3], learners: [4], nodes: "1 2 4…", chosen: [1, 2, 4]),
         Case(voters: [1, 2, 3], learners: [4], nodes: "1 2 4?", chosen: [1, 2, 4]),
         Case(voters: [1, 2, 3], learners: [4], nodes: "1 2 4-", chosen: [1, 2, 4]),
+        // Two voters stay, even if one is draining, until a third node is ready.
+        Case(voters: [1, 2], nodes: "1 2d", chosen: [1, 2]),
+        Case(voters: [1, 2], learners: [4], nodes: "1 2 4…", chosen: [1, 2]),
+        Case(
+            voters: [1, 2],
+            learners: [4],
+            nodes: "1 2d 4",
+            chosen: [1, 2, 4],
+            step: change((.addVoter, 4))
+        ),
         // A node that lost its disk returns as a new replica, which replaces the old one.
         Case(
             voters: [1, 2, 3],
@@ -204,18 +214,13 @@ struct PlacementTests {
         #expect(placement.next(towards: chosen) == Self.change((.remove, 3)))
     }
 
-    @Test(
-        "Two of three voters can be removed at once if enough of them are up to commit the change"
-    )
-    func leavers() {
-        var placement = Case(voters: [1, 2, 3], learners: [4], nodes: "1d 4", chosen: []).placement
-        let chosen = placement.chosenVoters()
-        #expect(placement.next(towards: chosen) == nil)
-        placement.leavers = [ReplicaID(3)]
-        #expect(
-            placement.next(towards: chosen)
-                == Self.change((.addVoter, 4), (.addLearner, 1), (.remove, 2), (.remove, 3))
-        )
+    @Test("A partition follows a choice of one voter only in a cluster of two nodes")
+    func singleVoter() {
+        let two = Case(voters: [1, 2], nodes: "1 2", chosen: []).placement
+        let demotion = ConfigurationChange([.init(.addLearner, ReplicaID(2))])
+        #expect(two.next(towards: [NodeID(1)]) == .change(demotion))
+        let three = Case(voters: [1, 2, 3], nodes: "1 2 3", chosen: []).placement
+        #expect(three.next(towards: [NodeID(1)]) == nil)
     }
 
     @Test("A caught-up replica replaces its predecessor while other learners are still catching up")

@@ -28,6 +28,10 @@ extension Node {
         scheduler.inbox.put(.control { $0.transferLeaderships(to: node) })
     }
 
+    /// Requests that this node becomes the only voter of a cluster of two nodes. The caller repeats
+    /// the request until the other node has no votes.
+    package func becomeOnlyVoter() { scheduler.inbox.put(.control { $0.becomeOnlyVoter() }) }
+
     /// Starts to transfer all leaderships to other nodes because this node is about to stop. The
     /// node continues to serve, but never becomes a leader again.
     package func beginHandover() { scheduler.inbox.put(.control { $0.beginHandover() }) }

@@ -44,6 +44,8 @@ struct Membership: Sendable {
     /// The removed nodes according to the control partition. If a node is in neither list, the
     /// local control partition is too stale to know it.
     var removed: Set<NodeID> = []
+    /// The tick until which this node takes the vote of the only other node.
+    var onlyVoterUntilTick: UInt64 = 0
     /// The topology at the time when `clusterMembers` was last read.
     var topology = Topology.none
     /// The replicas that other nodes have asked to add to partitions led here.

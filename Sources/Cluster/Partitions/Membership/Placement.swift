@@ -38,7 +38,8 @@ package struct PlacedNode: Hashable, Sendable {
 }
 
 /// The planner for a partition's membership. Every node has a replica, and one, three or five
-/// replicas vote. The plan is a pure function of the fields and is recomputed after each step.
+/// replicas vote. A partition that loses one of three nodes keeps two voters. The plan is a pure
+/// function of the fields and is recomputed after each step.
 ///
 /// The leader of the control partition chooses the voters, and the leaders of the other partitions
 /// follow that choice, so the voters need not be stored separately. A partition of a region other
@@ -61,9 +62,6 @@ package struct Placement: Sendable {
     /// The removed nodes that still hold other partitions. They remain learners here, because
     /// otherwise one that leads another partition would never learn of its removal.
     package var departing: [NodeID]
-    /// The members on removed nodes that are still reachable. Their votes count until they leave
-    /// the configuration.
-    package var leavers: [ReplicaID]
     package var topology: Topology
     /// The partition whose membership is planned.
     package var partition: PartitionID
@@ -74,7 +72,6 @@ package struct Placement: Sendable {
         nodes: [PlacedNode],
         caughtUp: [ReplicaID],
         departing: [NodeID] = [],
-        leavers: [ReplicaID] = [],
         topology: Topology = .none,
         partition: PartitionID = .control
     ) {
@@ -83,7 +80,6 @@ package struct Placement: Sendable {
         self.nodes = nodes
         self.caughtUp = caughtUp
         self.departing = departing
-        self.leavers = leavers
         self.topology = topology
         self.partition = partition
     }
@@ -120,9 +116,18 @@ package struct Placement: Sendable {
             + ready
             + leaving.filter { $0.presence != .down }
             + leaving.filter { $0.presence == .down }
+        if keepsTwoCopies { count = max(count, 2, min(candidates.count, 3)) }
         let voters = votersUnderPolicy(among: candidates, expected: staying + others)
         let awaited = spares.filter { !ready.contains($0) }
         return (voters ?? Array((candidates + awaited).prefix(count))).map(\.id).sorted()
+    }
+
+    /// Whether acknowledged writes are on two disks now, and must stay so.
+    private var keepsTwoCopies: Bool {
+        #if PLANTED_BUGS
+        if PlantedBug.secondVoterDropped.isActive { return false }
+        #endif
+        return members.voters.count > 1
     }
 
     // MARK: Planning changes
@@ -172,6 +177,10 @@ package struct Placement: Sendable {
         let target = chosen.compactMap { id in nodes.first { $0.id == id }?.replica }
         // A chosen node has since been removed, so a newer list will follow.
         guard !target.isEmpty, target.count == chosen.count else { return nil }
+        // A single voter can be requested only in a cluster of two nodes. In a larger cluster, the
+        // list is from a control partition that has not applied the cluster's growth yet.
+        let isLarger = Set(members.members.map(\.node)).count > 2
+        guard target.count > 1 || !keepsTwoCopies || !isLarger else { return nil }
         let entering = target.filter { !members.voters.contains($0) }
         let leaving = members.voters.filter { !target.contains($0) }
         guard !entering.isEmpty || !leaving.isEmpty else { return nil }
@@ -222,7 +231,7 @@ package struct Placement: Sendable {
     }
 
     private func isPresent(_ replica: ReplicaID) -> Bool {
-        replica == leader || leavers.contains(replica)
+        replica == leader
             || nodes.contains { $0.replica == replica && $0.presence == .present }
     }
 

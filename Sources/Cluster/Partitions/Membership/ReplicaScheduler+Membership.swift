@@ -131,6 +131,14 @@ extension ReplicaScheduler {
         }
     }
 
+    /// Begins to make this node the only voter of a cluster of two nodes. The request expires, so
+    /// the caller repeats it until the other node has no votes.
+    package mutating func becomeOnlyVoter() {
+        guard let own = with(.control, { $0.raft.id.node }) else { return }
+        membership.onlyVoterUntilTick = tick + 2 * settings.memberTicks
+        transferLeaderships(to: own)
+    }
+
     // MARK: Replicas on other nodes
 
     /// Records contact with a node, unless this node sends it heartbeats. Such a node must prove
@@ -212,7 +220,9 @@ extension ReplicaScheduler {
                 guard replica.isReady, !isSingleNode else { return nil }
                 if let settled {
                     let joiningReplicas = view.joining[id] ?? [:]
-                    let aim = id != .control && view.topology.followsControl(id) ? pattern : nil
+                    let isOnlyVoter = tick < view.onlyVoterUntilTick && clusterMembers.count == 2
+                    let own = isOnlyVoter ? [replica.raft.id.node] : nil
+                    let aim = id != .control && view.topology.followsControl(id) ? pattern : own
                     let unknown = replica.raft.configuration.members.map(\.node).filter { node in
                         !view.removed.contains(node) && !clusterMembers.contains { $0.id == node }
                     }
@@ -380,10 +390,6 @@ extension PartitionReplica {
             caughtUp: status.members.filter { $0.state == .replicate && $0.match >= settled }
                 .map(\.id).filter { !unprepared.contains($0) },
             departing: departing,
-            leavers: members.filter { member in
-                !clusterMembers.contains { $0.id == member.node }
-                    && presence(member.node) == .present
-            },
             topology: topology,
             partition: id
         )

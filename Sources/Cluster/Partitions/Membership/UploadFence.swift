@@ -58,10 +58,10 @@ extension PartitionReplica {
         let old = placement.members.voters
         let entering = change.steps.filter { $0.action == .addVoter }.map(\.id)
         let leaving = change.steps.map(\.id).filter(old.contains)
-        // The removal of an unreachable node has checked the older files, unless it was forced.
+        // The removal of a node has checked the older files, unless it was forced.
         // Newer files were stored without that node.
         let dropsLostNode = leaving.contains { voter in
-            !placement.leavers.contains(voter) && !placement.nodes.contains { $0.id == voter.node }
+            !placement.nodes.contains { $0.id == voter.node }
         }
         if entering.isEmpty, leaving.isEmpty || dropsLostNode { return true }
         let voters = old.filter { !leaving.contains($0) } + entering
