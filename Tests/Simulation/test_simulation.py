@@ -27,6 +27,7 @@ UPGRADE_SEEDS_PER_TEST = 50
 #: The first node becomes slow after 5 seconds, so 30 seconds include the progress checks.
 SLOW_OPTIONS = ("--slow-nodes", "--minutes", 0.5)
 CONVERSATION_OPTIONS = ("--conversations", "--minutes", 0.5)
+MEMBER_OPTIONS = ("--nodes", 3, "--members", "--minutes", 0.5)
 #: A recovery determines the length of its run. Other faults begin only in its first 13 seconds.
 RECOVERY_OPTIONS = ("--region-recovery", "--minutes", 0.3)
 #: The options for the planted bugs in code that only some kinds of cluster run.
@@ -41,6 +42,8 @@ BUG_OPTIONS = {
     "installation-not-stored": ("--nodes", 3),
     "installation-keeps-sessions": ("--nodes", 3, "--no-members"),
     "promoted-without-files": ("--nodes", 1, "--members", "--minutes", 0.5),
+    "removal-unchecked": MEMBER_OPTIONS,
+    "second-voter-dropped": MEMBER_OPTIONS,
     "slow-leader-stays": (*SLOW_OPTIONS, "--nodes", 3),
     "level-assumed": UPGRADE_OPTIONS,
     "majority-finalizes": ("--upgrades", "--nodes", 3, "--no-members", "--minutes", 0.3),
@@ -179,6 +182,13 @@ def test_simulated_region_recoveries_keep_all_invariants(offset, seeds):
     accounts = ["--regional-accounts"] if offset // 100 % 2 == 0 else []
     first = int(os.environ.get("WARBLER_SEED", 1)) + offset
     run = _simulate("--seed", first, "--seeds", seeds, *RECOVERY_OPTIONS, *accounts)
+    assert run.returncode == 0, _tail(run, 60)
+
+
+@pytest.mark.timeout(900)
+@pytest.mark.parametrize(("offset", "seeds"), _sweep(0, 100, 5))
+def test_simulated_membership_commands_keep_the_quorum_and_two_copies(offset, seeds):
+    run = _simulate("--seed", int(os.environ.get("WARBLER_SEED", 1)) + offset, "--seeds", seeds, *MEMBER_OPTIONS)
     assert run.returncode == 0, _tail(run, 60)
 
 

@@ -62,6 +62,8 @@ package enum PlantedBug: String, CaseIterable, Sendable {
     case queuedPollNotWoken = "queued-poll-not-woken"
     /// A poll that times out returns its stored response, without the queued background changes.
     case timeoutSkipsQueue = "timeout-skips-queue"
+    /// The leader removes a node without checking that the other nodes are a quorum.
+    case removalUnchecked = "removal-unchecked"
     /// A partition that loses one of three voters continues with one voter instead of two.
     case secondVoterDropped = "second-voter-dropped"
 

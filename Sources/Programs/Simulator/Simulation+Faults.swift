@@ -102,7 +102,7 @@ extension Simulation {
         case .leaderChurn: effect = .leaderChurn(count: 0, cut: [])
         case .joining: join(fault)
         case .drain: effect = drain(target, fault)
-        case .removal: remove(target)
+        case .removal: remove(target, fault)
         case .corruptEntries, .lostDisks, .rolledBackDisks, .fullDisk, .fatalDiskHang, .upgrade,
             .downgrade, .finalization, .changedRow:
             preconditionFailure("a disk fault or upgrade reached the general fault handler")

@@ -23,10 +23,21 @@ struct Operator {
         }
     }
 
+    struct Removal {
+        /// The state to which the machine returns if the removal is refused.
+        let previous: SimulatedNode.MachineState
+        /// The time until which the operator asks for a single voter, if only two nodes exist.
+        let singleVoterUntil: UInt64
+    }
+
     /// The client number under which the operator's outcomes are reported. No user has this number.
     static var client: Int { -1 }
 
     var requests: [Request] = []
+    /// The removals that are requested, by machine.
+    var removals: [Int: Removal] = [:]
+    /// Whether the operator has ever asked for a single voter.
+    var hasRequestedSingleVoter = false
     /// The node that receives the commands.
     var node = 0
     private(set) var attempt: UInt64 = 0
@@ -109,10 +120,14 @@ extension Simulation {
         enqueue(.join(NodeDescription(name: "n\(nodes[number].id)", address: "")), of: number)
     }
 
-    func remove(_ number: Int) {
+    func remove(_ number: Int, _ fault: Fault) {
         guard hasOthers(than: number), [.member, .draining].contains(nodes[number].state) else {
             return
         }
+        clusterOperator.removals[number] = Operator.Removal(
+            previous: nodes[number].state,
+            singleVoterUntil: fault.choice & 3 == 0 ? now + Span.seconds(10) : 0
+        )
         nodes[number].state = .leaving
         enqueue(.remove, of: number)
     }
@@ -139,6 +154,11 @@ extension Simulation {
             let retry = now + Span.milliseconds(100)
             return events.add(.clusterOperator(attempt: clusterOperator.startAttempt()), at: retry)
         }
+        if let survivor = intendedOnlyVoter {
+            clusterOperator.hasRequestedSingleVoter = true
+            nodes[survivor].process?.node.becomeOnlyVoter()
+            wake(survivor)
+        }
         process.submit(
             command,
             to: .control,
@@ -146,6 +166,14 @@ extension Simulation {
             attempt: clusterOperator.attempt
         )
         wake(clusterOperator.node)
+    }
+
+    /// The machine that the current request makes the only voter, as `--single-node` does.
+    private var intendedOnlyVoter: Int? {
+        guard case .node(let number, .remove)? = clusterOperator.requests.first, present.count == 2,
+            let removal = clusterOperator.removals[number], now < removal.singleVoterUntil
+        else { return nil }
+        return present.first { $0 != number }
     }
 
     func receiveOperatorOutcome(_ outcome: NodeOutput.Outcome) throws {
@@ -157,9 +185,6 @@ extension Simulation {
             switch clusterOperator.finish() {
             case .node(let number, let change):
                 note("node \(nodes[number].id): \(change) was committed")
-                if change == .remove {
-                    events.add(.decommission(node: number), at: now + Span.milliseconds(200))
-                }
             case .placement: note("the placement policy was committed")
             case .featureLevel: break
             }
@@ -170,17 +195,30 @@ extension Simulation {
                 .clusterOperator(attempt: clusterOperator.startAttempt()),
                 at: now + Span.seconds(1)
             )
+        case .rejected where intendedOnlyVoter != nil:
+            events.add(
+                .clusterOperator(attempt: clusterOperator.startAttempt()),
+                at: now + Span.milliseconds(250)
+            )
         case .rejected(let error):
+            switch clusterOperator.finish() {
             // A finalization is rejected if a member has not confirmed the level.
-            let request = clusterOperator.finish()
-            guard case .featureLevel = request else {
+            case .featureLevel:
+                note("the finalization was rejected: \(error.message)")
+                count(.interruptedFinalization)
+            case .node(let number, .remove):
+                note("node \(nodes[number].id) was not removed: \(error.message)")
+                if nodes[number].state == .leaving, let removal = clusterOperator.removals[number] {
+                    nodes[number].state = removal.previous
+                }
+            // A delayed copy of a refused removal can still take effect.
+            case .node(let number, _) where nodes[number].state == .decommissioned: break
+            case let request:
                 throw Violation(
                     "permitted requests are not rejected",
                     "\(request) was rejected: \(error.message)"
                 )
             }
-            note("the finalization was rejected: \(error.message)")
-            count(.interruptedFinalization)
             events.add(.clusterOperator(attempt: clusterOperator.startAttempt()), at: now)
         case .unavailable, .outcomeUnknown:
             events.add(
@@ -190,29 +228,38 @@ extension Simulation {
         }
     }
 
-    /// Shuts down a removed node permanently once no node depends on it, including a node that
-    /// restarts from its disk.
+    /// Schedules the end of the nodes whose removal an entry commits.
+    func observeRemovals(in entry: ApplyInput) {
+        for case .nodeChanged(let change) in entry.facts where change.state.isRemoved {
+            events.add(.decommission(node: Int(change.node.raw) - 1), at: now)
+        }
+    }
+
+    /// Shuts down a removed node permanently. A real node is disconnected as soon as its peers
+    /// apply the removal, even if it still votes or leads.
     func decommission(_ number: Int) throws {
         let node = nodes[number]
-        let others = present.filter { nodes[$0].state != .leaving }
-        let isNeeded = histories.enumerated().contains { slot, history in
-            history.members.members.contains { $0.node == node.id }
-                || others.contains {
-                    nodes[$0].disk.durable[slot].committed < history.membersSince
-                }
-        }
-        guard !isNeeded else {
-            events.add(.decommission(node: number), at: now + Span.milliseconds(200))
-            return
-        }
+        guard node.state.isPresent, clusterOperator.removals[number] != nil else { return }
         node.state = .decommissioned
+        markImpaired(.crash, of: number, for: 0)
         if node.isUp { try crash(number) }
         note("node \(node.id) was decommissioned")
     }
 
+    /// Checks the voters of a partition after their change. Every commit needs a majority of them.
+    func checkDurability(in slot: Int, after earlier: VoterConfiguration) throws(Violation) {
+        guard earlier.voters.count > 1, histories[slot].members.voters.count == 1,
+            !clusterOperator.hasRequestedSingleVoter
+        else { return }
+        throw Violation(
+            "acknowledged writes stay on two disks unless one voter is requested",
+            "\(slots.partitions[slot]) went from \(earlier) to \(histories[slot].members)"
+        )
+    }
+
     // MARK: In the end
 
-    /// Whether the membership has converged: all partitions have the same one, three or five
+    /// Whether the membership has converged: all partitions have the same
     /// voters, and all other nodes are learners. With regions, the voters may differ.
     var areMembersSettled: Bool {
         guard clusterOperator.requests.isEmpty, !nodes.contains(where: { $0.state == .leaving })
@@ -227,6 +274,8 @@ extension Simulation {
             voters.count == Placement.voterCount(of: free.count) && voters.allSatisfy(free.contains)
             // Keeping a draining voter is better than having fewer than three copies.
             || free.count < 3 && [3, 5].contains(voters.count)
+            // A learner that is draining receives no vote.
+            || voters.count == 2 && free.allSatisfy(voters.contains)
         return isRight
             && histories.allSatisfy { history in
                 let members = history.members

@@ -184,7 +184,7 @@ extension Simulation {
                 continue
             }
             let slot = slots[partition]
-            let before = histories[slot].membersSince
+            let (before, earlierMembers) = (histories[slot].membersSince, histories[slot].members)
             let layout = node.release.layout
             let rows = node.disk.state.digest(of: partition, in: layout)
             try histories[slot].apply(
@@ -207,6 +207,7 @@ extension Simulation {
             if histories[slot].membersSince != before {
                 note("members of \(partition): \(histories[slot].members)")
                 try checkFilesOfVoters(in: slot)
+                try checkDurability(in: slot, after: earlierMembers)
                 lastMove = now
                 try checkRegionGoal()
             }

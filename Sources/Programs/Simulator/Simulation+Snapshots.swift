@@ -22,6 +22,7 @@ extension Simulation {
             try media.observe(entry, in: slots.partitions[slot])
             if options.managesGroups { try groups.checker.observe(entry) }
             try observer.levels.observe(committed: entry, nodes)
+            observeRemovals(in: entry)
             if finalizedAt == nil, featureLevel > .latest {
                 note("the upgrade was finalized")
                 finalizedAt = now

@@ -14,6 +14,8 @@ package struct ClusterStatus: Hashable, Sendable {
         /// Whether the node's process is stopping or is known to have exited, and no new process
         /// has made contact since.
         package var hasEnded = false
+        /// Whether the node's removal is committed. It may still be a voter, but no peer accepts it.
+        package var isRemoved = false
         /// The number of partitions in which the node votes.
         package var votes = 0
         package var leads = 0
@@ -45,6 +47,8 @@ package struct ClusterStatus: Hashable, Sendable {
         package var voters: [NodeID]
         /// The outgoing voters during joint consensus, otherwise empty.
         package var outgoing: [NodeID]
+        /// Whether this node leads the partition, and has proposed a change that is not applied.
+        package var isChangePending = false
         /// The highest commit index that any replica has reported.
         package var committed = LogIndex.zero
         /// The highest index that a member outside this node's region is known to have applied.
@@ -87,7 +91,8 @@ package struct ClusterStatus: Hashable, Sendable {
     }
 
     package func isUp(_ node: NodeID) -> Bool {
-        guard let seen = nodes.first(where: { $0.id == node }), !seen.hasEnded else { return false }
+        guard let seen = nodes.first(where: { $0.id == node }), !seen.hasEnded, !seen.isRemoved
+        else { return false }
         return seen.silentTicks.map { $0 < Self.silentTicksMax } ?? false
     }
 
@@ -174,6 +179,7 @@ extension ReplicaScheduler {
                 .compactMap { peerTracker.lastHeartbeats[$0.id]?.first { $0.partition == id } }
                 .filter { $0.state != .gone }.map(\.closed.index).max() ?? .zero
             group.leader = leader == .none ? nil : leader.node
+            group.isChangePending = with(id) { $0.raft.isChangePending } ?? false
             groups.append(group)
             func isCurrent(_ applied: LogIndex) -> Bool {
                 applied.raw + Self.unappliedEntriesMax >= group.committed.raw
@@ -205,6 +211,9 @@ extension ReplicaScheduler {
         this.laggingReplicas += membership.awaited.count
         this.space = space
         nodes[own] = this
+        // `membership.removed` can be a second old.
+        let removed = try? with(.control) { try $0.clusterMembers().removed }
+        for id in removed ?? membership.removed { nodes[id]?.isRemoved = true }
         var status = ClusterStatus(
             own: own,
             nodes: nodes.values.sorted { $0.id < $1.id },

@@ -366,7 +366,8 @@ extension PartitionReplica {
         _ presence: (NodeID) -> PlacedNode.Presence
     ) throws {
         let status = raft.status()
-        guard status.transferee == .none else { return }
+        // The plan must not give a vote to a node whose removal is already in the log.
+        guard status.transferee == .none, !hasUnappliedNodeChange else { return }
         let members = status.configuration.members
         let nodes = clusterMembers.compactMap { node -> PlacedNode? in
             // IDs only increase, and the newest replica remains a member until its successor is

@@ -34,10 +34,13 @@ extension MatrixError {
 
 extension PartitionReplica {
     /// Decides a command and proposes the resulting facts in one atomic step.
+    ///
+    /// - Parameter obstacle: The result of `ReplicaScheduler.obstacle(to:in:)`.
     mutating func handle(
         _ command: Command,
         token: UInt64?,
         delivery: Delivery? = nil,
+        obstacle: RemovalObstacle? = nil,
         _ reading: ClockReading,
         into output: inout SchedulerOutput
     ) throws {
@@ -68,6 +71,15 @@ extension PartitionReplica {
         decider.random.reseed(reading.entropy)
         commandObserver?(command)
         defer { commandObserver?(nil) }
+        if let obstacle {
+            // A repeated command still receives its result, and one that must wait is checked again.
+            var trial = decider
+            if case .append = try trial.decide(command, context) {
+                let outcome =
+                    raft.isStillFollowed ? obstacle.outcome : .unavailable(obstacle.reason)
+                return respond(token, outcome, &output)
+            }
+        }
         switch try decide(command, context) {
         case .rejected(let error):
             // A rejection is not confirmed by a quorum, so it must not be based on a stale state

@@ -227,11 +227,13 @@ extension ReplicaScheduler {
         _ output: inout SchedulerOutput
     ) throws {
         for due in with(id, { $0.takeDue(keysArrived: keysArrived) }) ?? [] {
+            let obstacle = obstacle(to: due.command, in: id)
             try with(id) {
                 try $0.handle(
                     due.command,
                     token: due.token,
                     delivery: due.delivery,
+                    obstacle: obstacle,
                     reading,
                     into: &output
                 )

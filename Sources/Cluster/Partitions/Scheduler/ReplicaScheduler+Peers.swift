@@ -181,12 +181,14 @@ extension ReplicaScheduler {
                     token: token
                 )
             }
+            let obstacle = obstacle(to: command, in: partition)
             isTaken = try with(partition) {
                 $0.clock.observe(request.clock)
                 try $0.handle(
                     command,
                     token: delivery == nil ? token : nil,
                     delivery: delivery,
+                    obstacle: obstacle,
                     reading,
                     into: &output
                 )

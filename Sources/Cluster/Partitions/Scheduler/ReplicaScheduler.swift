@@ -328,10 +328,17 @@ package struct ReplicaScheduler: Sendable {
                 }
                 return
             }
+            let obstacle = obstacle(to: command, in: partition)
             let lead = try with(partition) { replica -> RemoteLeader? in
                 if let leader = replica.remoteLeader { return leader }
                 replica.clock.observe(clock)
-                try replica.handle(command, token: token, reading, into: &output)
+                try replica.handle(
+                    command,
+                    token: token,
+                    obstacle: obstacle,
+                    reading,
+                    into: &output
+                )
                 return nil
             }
             touched.insert(partition)

@@ -13,7 +13,7 @@ import PeerLinks
 import Platform
 import Primitives
 
-/// The commands that add, drain and remove nodes and transfer leadership.
+/// The commands that add and drain nodes and transfer leadership.
 extension AdminCommands {
     /// The lifetime of a join token in milliseconds, which leaves ample time to set up a machine.
     private static var tokenLifetime: UInt64 { millisecondsPerDay }
@@ -178,7 +178,7 @@ extension AdminCommands {
         }
     }
 
-    // MARK: Draining and removing nodes
+    // MARK: Draining nodes
 
     func drainNode(
         _ request: NameRequest,
@@ -201,7 +201,9 @@ extension AdminCommands {
             let seen = clusterState.nodes.first { $0.id == found.id }
             let (votes, leads) = (seen?.votes ?? 0, seen?.leads ?? 0)
             // Keeping a voter that is about to leave is better than having fewer than three copies.
-            let isNeeded = clusterState.nodes.count <= 3 || node.topology.needsVote(of: found.id)
+            let isNeeded =
+                clusterState.nodes.count(where: { !$0.isRemoved }) <= 3
+                || node.topology.needsVote(of: found.id)
             let isLate = WallTime.now > end
             let hasHandedOver = leads == 0 && (votes == 0 || isNeeded)
             let files =
@@ -242,59 +244,5 @@ extension AdminCommands {
         }
         try change(found.id, .join(row.description))
         return NodeChangeResponse(name: found.name, draining: false)
-    }
-
-    func removeNode(_ request: NodeRemoveRequest) throws(AdminFailure) -> NodeChangeResponse {
-        guard !request.compromised else { return try removeCompromisedNode(request) }
-        let found = try removableNode(request)
-        let warning = placementWarning(without: found.id)
-        try change(found.id, .remove)
-        return NodeChangeResponse(
-            name: found.name,
-            removed: true,
-            warning: warning,
-            nextStep: "If the node is running, wait until it has destroyed its keys and exited."
-        )
-    }
-
-    /// Returns the member that `request` names, and throws if the cluster cannot do without it.
-    func removableNode(_ request: NodeRemoveRequest) throws(AdminFailure) -> ClusterView.KnownNode {
-        let clusterState = try view.clusterStatus()
-        let found = try view.find(request.name, clusterState)
-        guard clusterState.nodes.contains(where: { $0.id != found.id && clusterState.isUp($0.id) })
-        else {
-            throw AdminFailure(
-                .clusterQuorum,
-                "Cannot remove node \(found.name), because no other node is up. To uninstall "
-                    + "the server, run `warbler setup --uninstall`."
-            )
-        }
-        let losing = clusterState.preventingRemoval(of: found.id, node.topology)
-        guard losing.isEmpty else {
-            throw AdminFailure(
-                .clusterQuorum,
-                "Cannot remove node \(found.name): \(losing.count) of \(clusterState.groups.count) partitions "
-                    + "would have no quorum. Start the nodes that are down, or add a node first."
-                    + (node.topology.isMultiRegion
-                        ? " If a region is lost, see "
-                            + "`warbler guide Failures#recover-from-region-loss`." : "")
-            )
-        }
-        if !request.compromised {
-            try checkGoal(without: found, clusterState)
-            // The holder of the stop lease relies on the votes of the other nodes.
-            try waiting { [node] in try await node.readBarrier([.control]) }
-            try view.checkStopLease(without: found.id, clusterState)
-        }
-        if !request.force,
-            let files = try view.filesBehind(without: found.id, clusterState, isPermanent: true)
-        {
-            throw AdminFailure(
-                .clusterMedia,
-                "Node \(found.name) may have the only copy of some media files. \(files.text) "
-                    + "Wait until they are replicated, or pass --force to accept their loss."
-            )
-        }
-        return found
     }
 }

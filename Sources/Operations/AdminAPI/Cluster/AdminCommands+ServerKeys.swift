@@ -159,14 +159,14 @@ extension AdminCommands {
         let name = row.description.name
         var warning: String?
         if !row.state.isRemoved {
-            _ = try removableNode(request)
-            warning = placementWarning(without: id)
+            let found = try removableNode(request)
+            warning = removalWarning(without: id)
             if !configuration.cluster.seeds.isEmpty, node.featureLevel >= .integrations {
                 // This ends the trust in the join secret, with which the node would join again.
                 let command = RotateServerKeys(isCompromised: true, removedNodes: 0)
                 _ = try submit(.rotateServerKeys(command), to: .keys)
             }
-            _ = try submit(.changeNode(ChangeNode(id, .remove)), to: .control)
+            try submitRemoval(of: found)
         }
         var response = NodeChangeResponse(name: name, removed: true, warning: warning)
         do { response.compromise = try rotateServerKeys(.init(compromised: true)).compromise } catch

@@ -40,7 +40,7 @@ extension ClusterView {
             )
         }
         let losing = clusterStatus.losingQuorum(without: node.id)
-        // Fewer than three nodes have only one voter, so waiting cannot prevent the interruption.
+        // Fewer than three nodes tolerate no failure, so waiting cannot prevent the interruption.
         guard losing.isEmpty || (requiresHealth && members.count < 3) else {
             throw AdminFailure(
                 .clusterQuorum,

@@ -29,10 +29,15 @@ struct MemberPlan: Sendable {
         var (machines, present) = (initialNodes, initialNodes)
         var time = Span.seconds(4)
         while true {
-            time += random.within(settings.gap)
+            // Some commands directly follow a removal or a drain, as in a script.
+            let isHasty =
+                [Fault.Kind.removal, .drain].contains(plan.last?.kind ?? .joining) && present > 1
+                && random.happens(.perMille(400))
+            time += random.within(isHasty ? 0...Span.seconds(1) : settings.gap)
             guard time < end else { return plan }
             var kind = random.one(of: [Fault.Kind.drain, .removal, .longOutage])
             if present < settings.nodes { kind = .joining }
+            if isHasty { kind = .removal }
             if kind == .joining {
                 guard machines < machinesMax else { return plan }
                 machines += 1

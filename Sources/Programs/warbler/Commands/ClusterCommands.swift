@@ -13,7 +13,7 @@ struct ClusterCommands: ParsableCommand {
             partition's leader, and one, three or five nodes are its voters. A write needs a \
             quorum, which is a majority of the voters. A cluster of three nodes therefore \
             tolerates the failure of one node, and failover is automatic. A cluster of two nodes \
-            has only one voter, and stops if that voter fails.
+            tolerates no failure.
 
             A stopped node remains a member of the cluster until you run `warbler cluster remove`.
             """,
@@ -115,7 +115,10 @@ struct ClusterAdd: ParsableCommand {
 
     func run() throws {
         let response = try node.call(\.clusterAdd, .init(name: name, address: address))
-        guard !node.json else { return node.show(response) }
+        if node.json { node.show(response) } else { Self.showInstructions(response) }
+    }
+
+    static func showInstructions(_ response: JoinTokenResponse) {
         let expiry = Report.time(milliseconds: response.expiresAt)
         Terminal.show(
             """
@@ -249,7 +252,11 @@ struct ClusterRemove: ParsableCommand {
 
             The command is refused if a partition would lose its quorum, or if the remaining nodes \
             do not have enough copies of the uploaded media yet. A running node cannot be removed \
-            if the placement policy needs it.
+            if the placement policy needs it. If voters are still moving, the command waits for up \
+            to 30 seconds.
+
+            When two of three nodes remain, both vote, so every write stays on two disks. To \
+            remove one of these two, run the command with --single-node on the node that stays.
 
             If `cluster.seeds` is set, delete the address of the node from the list of seeds and \
             stop the node instead. A removed node that is still listed joins again at its next \
@@ -271,6 +278,8 @@ struct ClusterRemove: ParsableCommand {
     var force = false
     @Flag(help: "Also replace the server keys, because an attacker may have the node's disk.")
     var compromised = false
+    @Flag(help: "Accept that one node remains, and that acknowledged writes are on one disk.")
+    var singleNode = false
     @OptionGroup var recovery: RecoveryOption
     @OptionGroup var node: NodeOptions
 
@@ -291,7 +300,12 @@ struct ClusterRemove: ParsableCommand {
                 cancelled: "Cancelled. The node was not removed."
             )
         }
-        let request = NodeRemoveRequest(name: name, force: force, compromised: compromised)
+        let request = NodeRemoveRequest(
+            name: name,
+            force: force,
+            compromised: compromised,
+            singleNode: singleNode
+        )
         node.show(try node.call(\.clusterRemove, request))
         if compromised { try recovery.reissue(for: node) }
     }

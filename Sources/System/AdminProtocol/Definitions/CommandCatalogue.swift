@@ -522,7 +522,7 @@ package struct CommandCatalogue: Sendable {
     package let clusterRemove = AdminCommand<NodeRemoveRequest, Approvable<NodeChangeResponse>>(
         "cluster.remove", .manageCluster, .write(Text("Remove node")),
         effect: .destroysContentIfForced(otherwise: .nodeRemoval), about: [.node("name")],
-        audited: ["force", "compromised"],
+        audited: ["force", "compromised", "single_node"],
         variant: .init(flag: "compromised", action: .exportData, audit: .write))
     package let clusterAdd = AdminCommand<NodeAddRequest, JoinTokenResponse>(
         "cluster.add", .exportData, .write(Text("Create join token")), effect: .disclosesContent(),

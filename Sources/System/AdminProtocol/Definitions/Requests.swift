@@ -336,8 +336,13 @@ package struct NodeRemoveRequest: Codable, Sendable {
     package let force: Bool
     /// Whether an attacker may have the node's keys. The command then replaces the server keys.
     package let compromised: Bool
-    package init(name: String, force: Bool = false, compromised: Bool = false) {
+    /// Whether the remaining node may become the only voter.
+    package let singleNode: Bool
+    package init(
+        name: String, force: Bool = false, compromised: Bool = false, singleNode: Bool = false
+    ) {
         (self.name, self.force, self.compromised) = (name, force, compromised)
+        self.singleNode = singleNode
     }
 }
 

@@ -1,0 +1,60 @@
+"""Removals and replacements keep the quorum, and keep every acknowledged write on two disks."""
+
+from concurrent.futures import ThreadPoolExecutor
+
+import pytest
+
+from harness.cluster import Cluster, has_lost_one_of_three
+from harness.defaults import FEW
+from harness.matrix import Client, Refused
+
+pytestmark = pytest.mark.timeout(240)
+
+
+def _voters(status):
+    return sorted(node["name"] for node in status["nodes"] if node["voter_count"] > 0)
+
+
+def _remove(node, name, *options):
+    return node.cli("cluster", "remove", name, "--yes", *options, check=False, timeout=90)
+
+
+@pytest.mark.parametrize("workers", [pytest.param(1, marks=pytest.mark.ci), 2], ids=["in_a_row", "in_parallel"])
+def test_second_removal_from_three_nodes_is_refused_until_it_asks_for_a_single_node(context, workers):
+    cluster = Cluster(context, 3, FEW)
+    a = cluster.nodes["a"]
+    anna = Client.register(a.port, "anna")
+    room = anna.create_room()
+    with ThreadPoolExecutor(workers) as pool:
+        results = dict(zip("bc", pool.map(lambda name: _remove(a, name), "bc")))
+    assert sorted(result.returncode for result in results.values()) == [0, 1], results
+    removed, kept = sorted(results, key=lambda name: results[name].returncode)
+    assert "Two nodes remain" in results[removed].stdout and "--single-node" in results[kept].stderr, results
+    status = cluster.wait_until(lambda status: len(_voters(status)) == 2, a)
+    assert status["quorum"] == "yes" and kept in _voters(status)
+    anna.send(room, "two", "on two disks")
+
+    assert "on the node that stays" in _remove(cluster.nodes[kept], kept, "--single-node").stderr
+    result = _remove(a, kept, "--single-node")
+    assert result.returncode == 0, result.stderr
+    cluster.nodes[kept].wait_clean_exit(60)
+    anna.send(room, "one", "on one disk")
+
+
+@pytest.mark.parametrize("has_joined", [False, True], ids=["alone", "before_the_new_node_starts"])
+def test_writes_need_two_nodes_after_the_removal_of_a_failed_node(context, has_joined):
+    cluster = Cluster(context, 3, FEW)
+    a, b, c = cluster.nodes.values()
+    anna = Client.register(a.port, "anna")
+    room = anna.create_room()
+    c.kill()
+    cluster.wait_until(has_lost_one_of_three, a)
+    if has_joined:
+        assert cluster.join(cluster.make("d"), cluster.token("d")).returncode == 0
+    a.cli("cluster", "remove", "c", "--yes")
+    status = cluster.wait_until(lambda status: "c" not in _voters(status), a)
+    assert len(_voters(status)) == 2, status
+    anna.send(room, "two", "on two disks")
+    b.kill()
+    with pytest.raises(Refused, match="503"):
+        anna.send(room, "one", "on one disk")
