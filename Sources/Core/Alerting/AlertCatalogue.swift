@@ -14,7 +14,7 @@ extension AlertKind {
                 condition: "The node is unreachable.",
                 remedy: """
                     Start the node or repair its network. If it is permanently lost, add a new \
-                    node before you remove it. See `warbler guide Nodes#replace-a-failed-node`.
+                    node with `warbler cluster replace`. See `warbler guide Nodes#replace-a-failed-node`.
                     """,
                 rules: [
                     PrometheusRule(

@@ -1,5 +1,8 @@
 """Removals and replacements keep the quorum, and keep every acknowledged write on two disks."""
 
+import json
+import re
+import subprocess
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
@@ -7,6 +10,7 @@ import pytest
 from harness.cluster import Cluster, has_lost_one_of_three
 from harness.defaults import FEW
 from harness.matrix import Client, Refused
+from harness.node import binary
 
 pytestmark = pytest.mark.timeout(240)
 
@@ -58,3 +62,35 @@ def test_writes_need_two_nodes_after_the_removal_of_a_failed_node(context, has_j
     b.kill()
     with pytest.raises(Refused, match="503"):
         anna.send(room, "one", "on one disk")
+
+
+@pytest.mark.parametrize("has_failed", [pytest.param(True, marks=pytest.mark.ci), False], ids=["failed", "working"])
+def test_replace_continues_after_an_interruption_and_keeps_three_voters(context, has_failed):
+    cluster = Cluster(context, 3, FEW)
+    a, _, c = cluster.nodes.values()
+    anna = Client.register(a.port, "anna")
+    room = anna.create_room(name="Tea")
+    if has_failed:
+        c.kill()
+    command = [binary("warbler"), "cluster", "replace", "c", "d", "--yes", "--socket", a.socket]
+
+    with subprocess.Popen(command, stdout=subprocess.PIPE, text=True) as interrupted:
+        token = next(match[1] for line in interrupted.stdout if (match := re.search(r"--join (\S+)", line)))
+        interrupted.kill()
+    d = cluster.make("d")
+    assert cluster.join(d, token).returncode == 0
+
+    with subprocess.Popen([*command, "--json"], stdout=subprocess.PIPE, text=True) as replacement:
+        context.cleanup.callback(replacement.kill)
+        cluster.nodes["d"] = d.start()
+
+        def has_ended(status):
+            assert len(_voters(status)) >= 3, status
+            return replacement.poll() is not None
+
+        cluster.wait_until(has_ended, a, seconds=120)
+        assert replacement.returncode == 0 and json.load(replacement.stdout)["removed"]
+    status = cluster.status(a)
+    assert status["failure_tolerance"] == 1 and "d" in _voters(status) and "c" not in _voters(status)
+    with anna.clone(d.port) as client:
+        assert client.state(room, "m.room.name")["name"] == "Tea"

@@ -281,8 +281,8 @@ package struct ClusterView: Sendable {
                     "Check that node \(first.name) is running and that it and this node can connect to each other."
             }
             return clusterStatus.withoutQuorum.isEmpty
-                ? "Start node \(first.name). If it is permanently lost, add a new node before you "
-                    + "remove it. See `warbler guide Nodes#replace-a-failed-node`."
+                ? "Start node \(first.name). If it is permanently lost, run `warbler cluster "
+                    + "replace`. See `warbler guide Nodes#replace-a-failed-node`."
                 : "Node \(first.name) is unreachable. The likely cause is a network partition, so "
                     + "it may still be running. Repair the network, or start the nodes that are "
                     + "down. Run `warbler cluster recover` only if a majority of the voters is "

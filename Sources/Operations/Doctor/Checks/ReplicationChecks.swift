@@ -25,7 +25,7 @@ extension DoctorCheck {
             "All nodes are reachable",
             fix: """
                 Start these nodes, or repair the network. If a node is permanently lost, add a new \
-                node before you remove it. See `warbler guide Nodes#replace-a-failed-node`.
+                node with `warbler cluster replace`. See `warbler guide Nodes#replace-a-failed-node`.
                 """
         ) { try $0.peers().downNodes.listed(as: "These nodes do not respond") },
         DoctorCheck(

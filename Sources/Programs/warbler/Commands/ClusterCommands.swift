@@ -19,7 +19,7 @@ struct ClusterCommands: ParsableCommand {
             """,
         subcommands: [
             ClusterStatusCommand.self, ClusterSettings.self, ClusterHistory.self,
-            ClusterAdd.self, ClusterDrain.self, ClusterUndrain.self,
+            ClusterAdd.self, ClusterReplace.self, ClusterDrain.self, ClusterUndrain.self,
             ClusterTransfer.self, ClusterRemove.self, ClusterCanStop.self, ClusterCheck.self,
             ClusterAddress.self,
             ClusterPlacement.self, ClusterRecover.self, ClusterTokens.self, ClusterFinalize.self,
