@@ -204,7 +204,7 @@ let package = Package(
         // MARK: System
         embeddingCatalogues(pure("System/Localization", [])),
         effectful("System/Platform", ["CSemaphore", "Primitives"]),
-        effectful("System/Observability", ["CBuildInfo", "Logging", "Primitives"]),
+        effectful("System/Observability", ["CBuildInfo", "Logging", "Platform"]),
         effectful("System/Configuration", ["CLibYAML", "Platform"]),
         effectful("System/AdminProtocol", ["Configuration", "Homeserver", "Localization"]),
 

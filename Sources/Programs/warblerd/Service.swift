@@ -103,6 +103,7 @@ final class Service: Sendable {
             // A recovery restarts the node from a command whose response is still to be sent.
             adminServer.withLock { $0 }?.stop()
             RecoveredDirectory.restartIfPending(in: directory)
+            LogQueue.flush()
             _exit(0)
         }
         metrics.registerProcess(version: BuildInfo.version)
@@ -197,6 +198,7 @@ final class Service: Sendable {
                 [.code: code, .reason: reason]
             )
         }
+        LogQueue.flush()
         _exit(failure.exitStatus)
     }
 

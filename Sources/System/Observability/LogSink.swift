@@ -17,7 +17,9 @@ package final class LogSink: LogDestination {
     private let isStandardError: Bool
     /// Whether the lines go to the systemd journal, which reads a priority from each line.
     private let isJournal: Bool
-    private let descriptor: Mutex<Int32>
+    private let descriptor: Int32
+    /// Held during a write, which may block. No thread that serves requests takes it.
+    private let writing = Mutex(())
 
     package static let standardError = LogSink()
 
@@ -27,7 +29,7 @@ package final class LogSink: LogDestination {
         isJournal = getenv("JOURNAL_STREAM").map { String(cString: $0) == identity } ?? false
         path = Self.regularFile(of: STDERR_FILENO)
         isStandardError = true
-        descriptor = Mutex(STDERR_FILENO)
+        descriptor = STDERR_FILENO
     }
 
     /// Opens the file. Returns nil and leaves the cause in `errno` if that fails.
@@ -36,11 +38,11 @@ package final class LogSink: LogDestination {
         self.path = path
         isStandardError = false
         isJournal = false
-        descriptor = Mutex(opened)
+        descriptor = opened
     }
 
     deinit {
-        if !isStandardError { _ = descriptor.withLock { close($0) } }
+        if !isStandardError { close(descriptor) }
     }
 
     /// Reopens the file if a log rotation has renamed or deleted it.
@@ -49,30 +51,36 @@ package final class LogSink: LogDestination {
     @discardableResult
     package func reopen() -> Bool {
         guard let path else { return true }
-        return descriptor.withLock { descriptor in
-            let old = Self.identity(of: descriptor)
-            var status = stat()
-            if stat(path, &status) == 0, Self.identity(status) == old { return true }
-            // The path of standard error contained no symbolic link at startup.
-            guard let opened = Self.open(path, isStandardError ? O_NOFOLLOW : 0) else {
-                return false
-            }
-            if isStandardError {
-                if Self.identity(of: STDOUT_FILENO) == old { dup2(opened, STDOUT_FILENO) }
-                dup2(opened, STDERR_FILENO)
-                close(opened)
-            } else {
-                close(descriptor)
-                descriptor = opened
-            }
-            return true
-        }
+        let old = Self.identity(of: descriptor)
+        var status = stat()
+        if stat(path, &status) == 0, Self.identity(status) == old { return true }
+        // The path of standard error contained no symbolic link at startup.
+        guard let opened = Self.open(path, isStandardError ? O_NOFOLLOW : 0) else { return false }
+        if isStandardError, Self.identity(of: STDOUT_FILENO) == old { dup2(opened, STDOUT_FILENO) }
+        // The descriptor keeps its number, so a write that blocks does not delay the rotation.
+        dup2(opened, descriptor)
+        if !isStandardError { _ = fcntl(descriptor, F_SETFD, FD_CLOEXEC) }
+        close(opened)
+        return true
+    }
+
+    /// Writes one line through the `LogQueue`.
+    package func write(line: String, level: Logger.Level = .info) {
+        LogQueue.submit { [self] in writeNow(line: line, level: level) }
+    }
+
+    /// The same file without the queue, for a writer that has its own thread and its own backlog.
+    package var unqueued: any LogDestination { Unqueued(sink: self) }
+
+    private struct Unqueued: LogDestination {
+        let sink: LogSink
+        func write(line: String, level: Logger.Level) { sink.writeNow(line: line, level: level) }
     }
 
     /// Writes one line. Errors are ignored, because a logging failure must not stop the server.
-    package func write(line: String, level: Logger.Level = .info) {
+    private func writeNow(line: String, level: Logger.Level) {
         let bytes = Array((isJournal ? "<\(Self.priority(of: level))>" + line : line).utf8)
-        descriptor.withLock { descriptor in
+        writing.withLock { _ in
             var sent = 0
             while sent < bytes.count {
                 let count = bytes[sent...].withUnsafeBytes {

@@ -4,6 +4,7 @@ import atexit
 import errno
 import json
 import os
+import re
 import secrets
 import select
 import signal
@@ -12,6 +13,7 @@ import subprocess
 import time
 import unittest
 from collections import namedtuple
+from contextlib import suppress
 from enum import Enum
 from pathlib import Path
 
@@ -335,7 +337,20 @@ class Node:
         rows = (line.split() for line in (self.data / "peers").read_text().splitlines())
         return {int(row[1]): Peer(*row[2:]) for row in rows if row[0] == "node"}
 
+    def _is_writing_its_log(self):
+        """Returns whether the thread that writes the queued lines is awake."""
+        with suppress(FileNotFoundError, ProcessLookupError):
+            for task in Path(f"/proc/{self.pid}/task").iterdir() if self.is_running() else ():
+                with suppress(FileNotFoundError, ProcessLookupError):
+                    if re.search(r"\(log-writer\) [RD]", (task / "stat").read_text()):
+                        return True
+        return False
+
     def log_text(self):
+        """Returns the log, with all lines that the node has queued before this call."""
+        deadline = time.monotonic() + 5
+        while self._is_writing_its_log() and time.monotonic() < deadline:
+            time.sleep(0.001)
         return self.log.read_text(errors="replace") if self.log.exists() else ""
 
     def log_tail(self, lines=25):

@@ -395,7 +395,9 @@ package final class Rclone: Sendable {
         while case let count = read(pipe, &buffer, buffer.count), count != 0 {
             if count < 0, errno == EINTR { continue }
             guard count > 0 else { break }
-            _ = write(STDERR_FILENO, buffer, count)
+            for line in buffer[..<count].split(separator: UInt8(ascii: "\n")) {
+                printNotice(String(decoding: line, as: UTF8.self))
+            }
             kept += buffer[..<count].prefix(errorBytesMax - kept.count)
         }
         return String(decoding: kept, as: UTF8.self).split(whereSeparator: \.isWhitespace)

@@ -1,4 +1,6 @@
 import Glibc
+import Logging
+import Observability
 import Platform
 import Primitives
 
@@ -73,4 +75,4 @@ final class StorageRetries: Sendable {
 }
 
 /// Writes a line to standard error.
-func printNotice(_ line: String) { _ = write(STDERR_FILENO, line + "\n", line.utf8.count + 1) }
+func printNotice(_ line: String) { LogSink.standardError.write(line: line + "\n", level: .warning) }

@@ -29,6 +29,7 @@ extension ClusterLinks {
             "node fenced by a region recovery; stopping the node",
             [.code: LogValue(failure.code), .reason: LogValue(failure.message)]
         )
+        LogQueue.flush()
         _exit(failure.exitStatus)
     }
 }

@@ -19,8 +19,8 @@ package struct NodeLog: Sendable {
 
     /// Sets up logging. Call this once per process.
     ///
-    /// - Parameter isServing: False for an offline command, which uses neither syslog nor the access
-    ///   log.
+    /// - Parameter isServing: False for an offline command, which uses neither the queue, syslog nor
+    ///   the access log.
     package init(_ configuration: Configuration, isServing: Bool = true) throws {
         let settings = configuration.logging
         let threshold = LogThreshold(Self.level(settings))
@@ -31,10 +31,11 @@ package struct NodeLog: Sendable {
         }
         let file = try Self.open(settings.file, "logging.file") ?? .standardError
         let accessFile = try Self.open(isServing ? settings.accessFile : nil, "logging.access_file")
+        if isServing { LogQueue.start() }
         let local = Logger(label: "warblerd") { handler($0, file) }
         let syslog = isServing ? SyslogForwarder(settings, reportingTo: local) : nil
         func destination(_ file: LogSink, isAccessLog: Bool) -> any LogDestination {
-            guard let syslog else { return file }
+            guard let syslog else { return isAccessLog ? file.unqueued : file }
             return syslog.destination(isAccessLog: isAccessLog)
         }
         let server = destination(file, isAccessLog: false)
@@ -64,7 +65,8 @@ package struct NodeLog: Sendable {
     /// does not block.
     package func requestObserver(_ metrics: Metrics) -> @Sendable (AccessRecord) -> Void {
         metrics.counter(.droppedLogLines) { [access, syslog] in
-            Double((access?.backlog.dropped ?? 0) + (syslog?.backlog.dropped ?? 0))
+            let backlogs = (access?.backlog.dropped ?? 0) + (syslog?.backlog.dropped ?? 0)
+            return Double(backlogs + LogQueue.droppedLines)
         }
         let meter = RequestMeter(metrics)
         return { [access, slowRequests] record in

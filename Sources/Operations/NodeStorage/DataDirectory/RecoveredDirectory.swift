@@ -1,6 +1,7 @@
 package import Encryption
 import Glibc
 import KeyFiles
+import Observability
 package import PeerLinks
 import Platform
 import Primitives
@@ -60,6 +61,7 @@ package enum RecoveredDirectory {
             setenv(variable, hexadecimal(key.secret.exposedBytes), 1)
         }
         NotificationSocket.restoreEnvironment()
+        LogQueue.flush()
         execv("/proc/self/exe", CommandLine.unsafeArgv)
     }
 
