@@ -13,8 +13,8 @@ extension AlertKind {
                 severity: .critical, source: .cluster, target: .node, holdMinutes: 1,
                 condition: "The node is unreachable.",
                 remedy: """
-                    Start the node or repair its network. If it is permanently lost, add a new \
-                    node with `warbler cluster replace`. See `warbler guide Nodes#replace-a-failed-node`.
+                    Start the node or repair its network. If it is permanently lost, run \
+                    `warbler cluster replace`. See `warbler guide Nodes#replace-a-failed-node`.
                     """,
                 rules: [
                     PrometheusRule(

@@ -284,6 +284,8 @@ package struct CommandContext {
     func status() throws -> StatusResponse {
         var status = try ready?.status() ?? dispatcher.health.report
         status.cluster = try? dispatcher.view.withLock { $0 }?.summary()
+        let alerts = dispatcher.alerts.firing(withDetections: role.has(.readSecurity))
+        status.alerts = alerts.isEmpty ? nil : alerts
         return status
     }
 

@@ -51,8 +51,9 @@ extension ConfigurationSchema {
                 path: "alerts.room_members",
                 documentation: """
                     The user names, such as alice, of the users who receive alerts in a Matrix
-                    room. The server creates the room and manages its members. With an empty list,
-                    no messages are sent.
+                    room. The server creates the room and manages its members. If this list is
+                    empty and there is no webhook and no email address, the owners receive the
+                    alerts, in the room and by email.
                     """
             ) { root, raw throws(SettingProblem) in
                 let names = try scalars(raw)

@@ -15,6 +15,7 @@ from harness.eventually import eventually
 from harness.http_proxy import HTTPProxy
 from harness.login_pages import press
 from harness.mail import PASSWORD, SENDER, MailServer
+from harness.matrix import Client
 from harness.node import NotReady, Release, free_port
 from harness.remote_cli import PUBLIC
 from harness.wire import Transport
@@ -153,6 +154,27 @@ def test_alerts_survive_an_outage_and_refused_addresses(context):
     started = time.monotonic()
     node.stop()
     assert time.monotonic() - started < 10
+
+
+@pytest.mark.ci
+def test_alerts_reach_the_owners_and_the_status_without_a_configured_recipient(context):
+    mail = MailServer(context)
+    node = context.node(settings=_alerting(mail)).start()
+    anna, ben = (Client.register(node.port, name) for name in ("anna", "ben"))
+    node.cli("user", "edit", "anna", "--email", ANNA)
+    node.cli("user", "edit", "ben", "--email", BEN)
+    node.cli("role", "assign", "anna", "owner")
+    mail.wait_for(ANNA, "No backup")
+    eventually(lambda: any("No backup" in text for text in _texts(anna)), "the owner receives a message")
+    assert not any("No backup" in text for text in [*_texts(ben), *(one.subject for one in mail.to(BEN))])
+    assert "degraded: firing alerts: backup_missing" in node.cli("status").stdout.splitlines()[0]
+    node.cli("alert", "silence", "backup_missing", "--for", "1h")
+    eventually(lambda: "backup_missing" not in node.cli("status").stdout, "the status omits the silenced alert")
+
+
+def _texts(user):
+    rooms = user.sync().get("rooms", {}).get("join", {}).values()
+    return [event["content"].get("body", "") for room in rooms for event in room["timeline"]["events"]]
 
 
 def test_alerts_are_emailed_once_the_upgrade_is_finalized(context):

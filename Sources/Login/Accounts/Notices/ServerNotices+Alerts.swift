@@ -32,7 +32,7 @@ extension ServerNotices {
         }
         let heading = NoticeRoomHeading(
             name: "Server alerts (\(settings.serverName))",
-            topic: "Alerts about this server, for the users in alerts.room_members."
+            topic: "Alerts about this server, for its owners or the users in alerts.room_members."
         )
         let sender = try await noticesUser(named: "Server notices")
         let userIDs = recipients.map(\.userID)

@@ -67,7 +67,7 @@ extension DoctorCheck {
             guard alerts.webhookURL == nil, alerts.roomMembers.isEmpty,
                 alerts.emailAddresses.isEmpty
             else { return nil }
-            return "No destination is set, so the built-in alerts send no notifications."
+            return "No destination is set, so only the owners receive alerts."
         },
         DoctorCheck(
             "email-server",

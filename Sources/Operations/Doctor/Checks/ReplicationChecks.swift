@@ -24,8 +24,8 @@ extension DoctorCheck {
             .warning,
             "All nodes are reachable",
             fix: """
-                Start these nodes, or repair the network. If a node is permanently lost, add a new \
-                node with `warbler cluster replace`. See `warbler guide Nodes#replace-a-failed-node`.
+                Start these nodes, or repair the network. If a node is permanently lost, run \
+                `warbler cluster replace`. See `warbler guide Nodes#replace-a-failed-node`.
                 """
         ) { try $0.peers().downNodes.listed(as: "These nodes do not respond") },
         DoctorCheck(

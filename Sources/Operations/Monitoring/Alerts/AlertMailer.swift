@@ -11,7 +11,7 @@ package import Platform
 import Primitives
 import Synchronization
 
-/// The sender for `alerts.email_addresses`. It bypasses the mail queue, which needs a quorum.
+/// The sender of alerts by email. It bypasses the mail queue, which needs a quorum.
 ///
 /// A notification counts as delivered once one address has accepted it, so that a refused address
 /// does not block later notifications. This node retries the other addresses from memory.
@@ -19,23 +19,25 @@ package final class AlertMailer: Sendable {
     private static let deferredMax = 100
 
     private let client: SMTPClient
-    private let recipients: [EmailAddress]
     private let server: Configuration.Server
     private let logger: Logger
     private let deferred = Mutex<[MIMEMessage]>([])
 
-    /// Returns nil if no address is configured.
+    /// Returns nil if email is not configured.
     package init?(_ configuration: Configuration, _ logger: Logger) {
-        let recipients = configuration.alerts.emailAddresses.compactMap { EmailAddress($0) }
-        guard !recipients.isEmpty, let client = SMTPClient(configuration) else { return nil }
+        guard let client = SMTPClient(configuration) else { return nil }
         self.client = client
-        self.recipients = recipients
         self.logger = logger
         server = configuration.server
     }
 
     /// Sends a notification to every address, and throws if none has accepted it.
-    func send(_ notification: AlertNotification, _ branding: Branding, _ run: JobRun) throws {
+    func send(
+        _ notification: AlertNotification,
+        to recipients: [EmailAddress],
+        _ branding: Branding,
+        _ run: JobRun
+    ) throws {
         let text = notification.text(server: server.name) { readableUTC($0) }
         let lines = text.split(separator: "\n").map(String.init)
         let content = EmailContent(
@@ -53,7 +55,7 @@ package final class AlertMailer: Sendable {
             )
         }
         let failed = attempt(messages, run)
-        if failed.count == messages.count { throw failed[0].failure }
+        if let first = failed.first, failed.count == messages.count { throw first.failure }
         for (_, failure) in failed {
             logger.log(
                 .warning,

@@ -55,12 +55,22 @@ extension AlertService {
         )
     }
 
+    /// Returns the kind and the target of each firing alert that is not silenced.
+    package func firing(withDetections: Bool) -> [String] {
+        let cluster = cluster.withLock { $0 }
+        return engine.withLock { $0.ledger.firing }.map(\.key)
+            .filter { key in cluster.flatMap { $0.silences.end(for: key, at: $0.time) } == nil }
+            .filter { withDetections || $0.kind != .detection }
+            .map { $0.kind.rawValue + ($0.target.isEmpty ? "" : " \($0.target.raw)") }
+    }
+
     /// Raises a test alert, which the notifying node delivers like any other alert.
     package func raiseTest(_ view: ClusterView, _ health: Health) throws -> AlertResponse {
         let cluster = try ClusterSnapshot(view, health)
         guard !channels(at: cluster.level).isEmpty else {
             throw AdminFailure.badArgument(
-                "No channel is configured. Run `warbler policy set alerts.room_members NAME`, or "
+                "No channel is configured, and the server has no owner. Run "
+                    + "`warbler policy set alerts.room_members NAME`, or "
                     + "set `alerts.webhook_url` or `alerts.email_addresses` on all nodes and "
                     + "restart them. Email also needs a finalized upgrade."
             )

@@ -1,6 +1,7 @@
 import Alerting
 import ClusterReports
 import ClusterService
+import GatewayCore
 import Homeserver
 import MultiRaft
 import Partitions
@@ -75,7 +76,8 @@ extension AlertService {
         observation.add(AlertObservation(local: members.map { ($0.value, recent[$0.key]?.alerts) }))
         for found in checked.withLock({ $0 }).values { observation.add(found) }
         // Only the notifying node needs the detections, because their alerts have no hold time.
-        if engine.withLock({ $0.isNotifier }), let reading = started.withLock({ $0?.reading }),
+        if engine.withLock({ $0.isNotifier }),
+            let reading = started.withLock({ $0?.gateway.reading }),
             let open = try? reading.openDetections(at: cluster.time)
         {
             let detections = open.map { (id: "\($0.row.id)", kind: $0.row.kind.name) }

@@ -32,8 +32,7 @@ package final class AlertService: Sendable {
 
     /// The parts of the node that exist once it has started.
     struct Started: Sendable {
-        let reading: ReadService
-        let policies: PolicyCache
+        let gateway: Gateway
         let sendToRoom: RoomSender
         let check: @Sendable (SlowCheck) throws -> AlertObservation
     }
@@ -69,18 +68,20 @@ package final class AlertService: Sendable {
         engine = Mutex(AlertEngine(holdMilliseconds: hold, channels: []))
     }
 
-    private var roomMembers: [String] {
-        started.withLock { $0 }?.policies.current.configuration.alerts.roomMembers
-            ?? configuration.alerts.roomMembers
+    private var recipients: AlertRecipients {
+        AlertRecipients(configuration, started.withLock { $0 }?.gateway)
     }
 
     /// Returns the channels that have a recipient and exist at a feature level.
     func channels(at level: FeatureLevel) -> Set<AlertChannel> {
+        let recipients = recipients
         var channels: Set<AlertChannel> = []
         if webhook != nil { channels.insert(.webhook) }
-        if !roomMembers.isEmpty { channels.insert(.room) }
+        if !recipients.roomMembers.isEmpty { channels.insert(.room) }
         // At a lower level, the ledger cannot record that an email has been sent.
-        if mailer != nil, level >= .integrations { channels.insert(.email) }
+        if mailer != nil, !recipients.addresses.isEmpty, level >= .integrations {
+            channels.insert(.email)
+        }
         return channels
     }
 
@@ -110,8 +111,9 @@ package final class AlertService: Sendable {
         let evaluation = Job("alert-evaluation", every: .seconds(1)) { [self] in
             evaluate(view, health, $0)
         }
-        // A policy can enable the room at any time, and a finalized upgrade can enable email.
-        let deliveries = channels(at: .integrations).union([.room]).map { channel in
+        // The room and email can gain a recipient at any time.
+        let later: [AlertChannel] = mailer == nil ? [.room] : [.room, .email]
+        let deliveries = channels(at: .integrations).union(later).map { channel in
             Job("alert-\(channel)", every: .seconds(1)) { [self] run in
                 deliver(to: channel, view, run)
                 if engine.withLock({ $0.channels.contains(channel) && $0.error(of: channel) != nil }
@@ -146,8 +148,7 @@ package final class AlertService: Sendable {
     ) {
         started.withLock {
             $0 = Started(
-                reading: gateway.reading,
-                policies: gateway.policies,
+                gateway: gateway,
                 sendToRoom: sendToRoom,
                 check: check
             )
@@ -308,14 +309,15 @@ package final class AlertService: Sendable {
             let body = notification.webhookBody(server: server) { utc($0) }
             try webhook?.send(.post(body, type: "application/json"))
         case .email:
-            let policies = started.withLock { $0 }?.policies.current ?? Policies(configuration)
-            try mailer?.send(notification, policies.branding, run)
+            let policies = started.withLock { $0 }?.gateway.policies.current
+            let branding = (policies ?? Policies(configuration)).branding
+            try mailer?.send(notification, to: recipients.addresses, branding, run)
         case .room:
             guard let node = started.withLock({ $0 }) else {
                 throw MatrixError.unavailable("The node is still starting.")
             }
             let text = notification.text(server: server) { utc($0) }
-            try node.sendToRoom(text, notification.id, roomMembers)
+            try node.sendToRoom(text, notification.id, recipients.roomMembers)
         }
     }
 }

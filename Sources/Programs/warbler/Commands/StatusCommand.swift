@@ -12,8 +12,8 @@ struct StatusCommand: ParsableCommand {
         discussion: """
             The summary shows the node's health, version and uptime, the cluster's quorum, disk \
             usage, the state of each backup, and security warnings. A node is "degraded" if it \
-            serves requests although other nodes, partitions or media files are unavailable. The \
-            command also works during startup and without a quorum.
+            serves requests while an alert fires, or while other nodes, partitions or media files \
+            are unavailable. The command also works during startup and without a quorum.
 
             With --json, the output also includes connection counts, key epochs, the effective \
             security policy and all partitions. The command exits with status 0 whenever the node \
@@ -104,6 +104,9 @@ struct StatusSummary {
         if status.mediaStore?.healthy == false { problems.append("media store unhealthy") }
         let lostFiles = status.node?.media.lost ?? 0
         if lostFiles > 0 { problems.append("\(counted(lostFiles, "media file")) lost") }
+        if let alerts = status.alerts {
+            problems.append("firing alerts: " + alerts.joined(separator: ", "))
+        }
         return problems.isEmpty ? "healthy" : "degraded: " + problems.joined(separator: "; ")
     }
 

@@ -9,6 +9,8 @@ package struct StatusResponse: Codable, Sendable {
     package let reasons: [String]
     /// The node's problems, including those that all nodes share, or nil if there are none.
     package var problems: [String]?
+    /// The kind and the target of each firing alert that is not silenced, or nil if there is none.
+    package var alerts: [String]?
     package var replay: Replay?
     package var hint: String?
     /// True while a cluster that a recovery separated from this one is running, otherwise nil.
