@@ -119,7 +119,7 @@ extension AlertKind {
             AlertDefinition(
                 title: "Disk will be full soon",
                 severity: .warning, source: .node, target: .node, holdMinutes: 5,
-                condition: "At its current growth, the disk will be full within days.",
+                condition: "The disk will be full within days, or is too full for uploads.",
                 remedy: "Enlarge the disk, add a larger node, or shorten the retention.",
                 rules: [
                     PrometheusRule(

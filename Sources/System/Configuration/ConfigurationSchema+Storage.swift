@@ -134,7 +134,8 @@ extension ConfigurationSchema {
                 1 << 20...1 << 60,
                 """
                 The maximum total size of the files of all users. When this limit is reached,
-                uploads fail with HTTP 503.
+                uploads fail with HTTP 503. They also fail while the free space is below a tenth of
+                the disk, or below twice `storage.reserve_low_bytes`, unless that setting is 0.
                 """
             ),
             .integer(

@@ -9,9 +9,10 @@ import time
 
 import pytest
 
+from harness import media
 from harness.audit_log import line, lines
 from harness.eventually import eventually
-from harness.full_disk import CRITICAL_MEGABYTES, DISK_MEGABYTES, LOW_MEGABYTES, fill_disk
+from harness.full_disk import CRITICAL_MEGABYTES, DISK_MEGABYTES, LOW_MEGABYTES, fill_disk, free_bytes
 from harness.history import page_to_start
 from harness.loop_disk import LoopDisk, require
 from harness.matrix import Client, Refused
@@ -30,6 +31,24 @@ def _free_space(filler):
         os.fsync(descriptor)
     finally:
         os.close(descriptor)
+
+
+@pytest.mark.ci
+def test_uploads_are_refused_before_they_can_stop_messages(context):
+    require()
+    disk = LoopDisk(context.scratch / "disk.img", context.scratch / "disk").make(DISK_MEGABYTES)
+    context.cleanup.enter_context(disk.mount())
+    storage = {"reserve_low_bytes": LOW_MEGABYTES << 20, "reserve_critical_bytes": CRITICAL_MEGABYTES << 20}
+    node = context.node(data=disk.mount_point / "data", settings={"storage": storage}).start()
+    context.cleanup.callback(node.close)
+    anna, ben = (Client.register(node.port, name) for name in ("anna", "ben"))
+    room = ben.create_room()
+    with pytest.raises((Refused, ConnectionError)):
+        for number in range(DISK_MEGABYTES // 10):
+            media.upload(anna, media.content(10 << 20, number))
+    assert free_bytes(disk.mount_point) > 1.5 * (LOW_MEGABYTES << 20)
+    ben.send(room, "after", "after the uploads")
+    Client.login(node.port, "ben")
 
 
 @pytest.mark.timeout(90)

@@ -238,7 +238,7 @@ final class ArchiveLoader {
             (response.expectedDiskBytes, response.freeDiskBytes) = (
                 Int64(needed), Int64(clamping: disk.freeBytes)
             )
-            if UInt64(needed) + disk.lowBytes > disk.freeBytes {
+            if UInt64(needed) + disk.fileReserveBytes > disk.freeBytes {
                 report.add(.notice, "The data directory has too little free space for the import.")
             }
         }

@@ -111,9 +111,10 @@ final class MediaCache: @unchecked Sendable {
         row.id == reachableStore.withLock { $0 }
     }
 
-    /// Lowers a size limit so that the cache never causes the node to reject writes.
+    /// Lowers a size limit so that the cache never causes the node to reject uploads.
     private func fitting(_ limit: Int) -> Int {
-        let spare = Int(clamping: disk.freeBytes) - Int(clamping: disk.lowBytes / 2 * 3)
+        let wanted = disk.fileReserveBytes + disk.lowBytes / 2
+        let spare = Int(clamping: disk.freeBytes) - Int(clamping: wanted)
         return spare >= 0 ? limit : min(limit, max(entries.bytes + spare, 0))
     }
 

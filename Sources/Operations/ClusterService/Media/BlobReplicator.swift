@@ -118,7 +118,7 @@ package final class BlobReplicator: @unchecked Sendable {
             exchange,
             thumbnails,
             isQuorum: { node.isMajority($1, of: $0) },
-            hasSpace: { disk.level == .enough && usage.bytes.load(ordering: .relaxed) < bytesMax }
+            hasSpace: { disk.hasSpaceForFiles && usage.bytes.load(ordering: .relaxed) < bytesMax }
         )
     }
 

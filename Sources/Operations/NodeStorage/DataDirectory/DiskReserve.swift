@@ -13,8 +13,8 @@ package final class DiskReserve: Sendable {
     package let criticalBytes: UInt64
     private let found = Atomic<Int>(StorageSpace.enough.rawValue)
     private let hourMilliseconds: UInt64
-    /// The trend of the used space, and the size of the file system at the last measurement.
-    private let usage = Mutex((trend: DiskTrend(), totalBytes: UInt64(0)))
+    /// The trend of the used space, and the sizes of the file system at the last measurement.
+    private let usage = Mutex((trend: DiskTrend(), totalBytes: UInt64(0), freeBytes: UInt64.max))
 
     package init(_ configuration: Configuration) {
         directory = configuration.data.directory
@@ -40,6 +40,14 @@ package final class DiskReserve: Sendable {
         return UInt64(used + statistics.f_bavail) * UInt64(statistics.f_frsize)
     }
 
+    /// The free space that uploads and imported files must leave, so that they never stop messages.
+    package var fileReserveBytes: UInt64 {
+        lowBytes == 0 ? 0 : max(2 * lowBytes, usage.withLock { $0.totalBytes } / 10)
+    }
+
+    /// Whether files may be written. It measures anew, because uploads can fill a disk in seconds.
+    package var hasSpaceForFiles: Bool { level == .enough && freeBytes >= fileReserveBytes }
+
     /// Describes the lack of space for a second copy of these databases, or returns nil if it fits.
     package func shortage(forCopyOf databases: [String]) throws -> String? {
         let size = try databases.reduce(0) { size, name in
@@ -61,7 +69,7 @@ package final class DiskReserve: Sendable {
             let hour = MonotonicTime.now.milliseconds / hourMilliseconds
             usage.withLock {
                 $0.trend.record(usedBytes: total - available, hour: hour)
-                $0.totalBytes = total
+                ($0.totalBytes, $0.freeBytes) = (total, available)
             }
         }
         // Hysteresis: leaving a low level needs extra space, otherwise leadership would move back
@@ -76,7 +84,11 @@ package final class DiskReserve: Sendable {
 
     /// The evidence that the low reserve will soon be reached, or nil. It does not access the disk.
     package var prediction: String? {
-        let (trend, total) = usage.withLock { $0 }
+        let (trend, total, free) = usage.withLock { $0 }
+        // Below a tenth of the disk or the low reserve, another alert fires.
+        if level == .enough, free >= total / 10, free < fileReserveBytes {
+            return "Uploads are rejected, because less than \(fileReserveBytes >> 20) MiB is free."
+        }
         guard let rate = trend.bytesPerDay,
             let days = trend.days(until: total - min(total, lowBytes))
         else { return nil }
