@@ -40,8 +40,8 @@ package final class AuditDivergenceMonitor: Sendable {
 
     struct DivergenceResult {
         var findings: [NodeID: Finding] = [:]
-        /// The number of nodes known to have the same audit log as this node, including this node.
-        var matchingCount = 0
+        /// The nodes that had the same audit log as this node when last compared, including this node.
+        var matching: [NodeID] = []
     }
 
     private struct Work {
@@ -113,11 +113,13 @@ package final class AuditDivergenceMonitor: Sendable {
             if (work.waiting[other]?.index ?? .zero) <= own.index { work.waiting[other] = newest }
         }
         let differing = others.filter { work.isSame[$0] == false }
-        var now = DivergenceResult(matchingCount: 1 + others.count { work.isSame[$0] == true })
-        if differing.count > now.matchingCount {
+        var now = DivergenceResult(
+            matching: [node.number] + others.filter { work.isSame[$0] == true }
+        )
+        if differing.count > now.matching.count {
             now.findings[node.number] = .outvoted
         } else {
-            let finding: Finding = differing.count < now.matchingCount ? .outvoted : .disputed
+            let finding: Finding = differing.count < now.matching.count ? .outvoted : .disputed
             for other in differing { now.findings[other] = finding }
         }
         for other in others where truncated.withLock({ $0[other] == true }) {
@@ -142,25 +144,33 @@ package final class AuditDivergenceMonitor: Sendable {
 
 extension ClusterView {
     /// Returns the result of comparing the audit logs, or nil if there is no result yet.
-    func auditVerification(_ nodes: [KnownNode]) -> ClusterStatusResponse.AuditVerification? {
+    func auditVerification(
+        _ nodes: [KnownNode],
+        _ status: ClusterStatus
+    ) -> ClusterStatusResponse.AuditVerification? {
         let result = auditMonitor.result
         let diverged = nodes.contains { result.findings[$0.id] != nil }
-        guard diverged || result.matchingCount > 0 else { return nil }
+        guard diverged || !result.matching.isEmpty else { return nil }
         return ClusterStatusResponse.AuditVerification(
             diverged: diverged,
-            matchingNodes: Int64(result.matchingCount),
+            matchingNodes: Int64(result.matching.count(where: status.isUp)),
             totalNodes: Int64(nodes.count)
         )
     }
 
     /// Returns the audit log status for `warbler cluster status`, with advice if there is a
     /// divergence.
-    func auditLogStatus(_ nodes: [KnownNode]) -> (text: String, advice: String?) {
+    func auditLogStatus(
+        _ nodes: [KnownNode],
+        _ status: ClusterStatus
+    ) -> (text: String, advice: String?) {
         let result = auditMonitor.result
         let found = nodes.compactMap { node in result.findings[node.id].map { (node.name, $0) } }
         guard let (name, first) = found.first else {
-            let text = "identical on \(result.matchingCount) of \(nodes.count) nodes"
-            return (result.matchingCount == 0 ? "not verified yet" : text, nil)
+            // Nothing is known about the present copy of a node that is down.
+            let count = result.matching.count(where: status.isUp)
+            let text = "identical on \(count) of \(nodes.count) nodes"
+            return (result.matching.isEmpty ? "not verified yet" : text, nil)
         }
         let advice =
             nodes.count > 1 && first != .disputed

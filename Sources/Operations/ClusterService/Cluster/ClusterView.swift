@@ -127,7 +127,7 @@ package struct ClusterView: Sendable {
         let lost = clusterStatus.withoutQuorum.count
         let settings = links.compareSettings()
         let missing = isQuick ? [:] : filesMissing(clusterStatus)
-        let auditLog = auditLogStatus(members)
+        let auditLog = auditLogStatus(members, clusterStatus)
         let upgrade = try upgradeStatus()
         let next =
             missing.values.contains { $0 > 0 } && members.count > 2 && members.count == up
@@ -155,7 +155,7 @@ package struct ClusterView: Sendable {
             }
         )
         response.hasQuorum = clusterStatus.awaited == 0 ? lost == 0 : nil
-        response.auditVerification = auditVerification(members)
+        response.auditVerification = auditVerification(members, clusterStatus)
         response.latency = latency(between: members.filter { clusterStatus.isUp($0.id) })
         return response
     }
