@@ -241,3 +241,12 @@ def test_10000_users_are_imported_through_the_api_with_default_limits(context):
     assert len(links) == 10_000 and redeem(nodes[2], links[-1]["link"])
     assert log_in(nodes[0], user=links[-1]["email"]) == links[-1]["user_id"]
     assert run(nodes[0], "detection", "list")["detections"] == []
+
+
+def test_import_of_a_huge_file_names_the_limit(context):
+    node = context.node().start()
+    huge = context.scratch / "huge.csv"
+    with huge.open("wb") as file:
+        file.truncate(4 << 30)
+    refused = node.cli("user", "import", str(huge), check=False)
+    assert refused.returncode == 1 and "more than 2 MiB of text" in refused.stderr, refused.stderr

@@ -65,6 +65,13 @@ struct UserImport: ParsableCommand {
             provider: provider,
             dryRun: dryRun
         )
+        guard request.csv.utf8.count <= UserImportRequest.bytesMax else {
+            throw Outcome.fail(
+                "The file has more than \(UserImportRequest.bytesMax >> 20) MiB of text. "
+                    + "Split it into several files.",
+                Outcome.refused
+            )
+        }
         if allowSignInChanges { try request.allowSignInChanges { try node.call(\.userImport, $0) } }
         let response = try node.call(\.userImport, request)
         node.show(response)
