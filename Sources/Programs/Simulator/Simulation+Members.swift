@@ -274,8 +274,7 @@ extension Simulation {
             voters.count == Placement.voterCount(of: free.count) && voters.allSatisfy(free.contains)
             // Keeping a draining voter is better than having fewer than three copies.
             || free.count < 3 && [3, 5].contains(voters.count)
-            // A learner that is draining receives no vote.
-            || voters.count == 2 && free.allSatisfy(voters.contains)
+            || all.count == 2 && voters == all
         return isRight
             && histories.allSatisfy { history in
                 let members = history.members

@@ -70,6 +70,8 @@ def test_replace_continues_after_an_interruption_and_keeps_three_voters(context,
     a, _, c = cluster.nodes.values()
     anna = Client.register(a.port, "anna")
     room = anna.create_room(name="Tea")
+    assert "is a voter already" in a.cli("cluster", "replace", "c", "b", "--yes", check=False).stderr
+    assert "on a node that stays" in c.cli("cluster", "replace", "c", "d", "--yes", check=False).stderr
     if has_failed:
         c.kill()
     command = [binary("warbler"), "cluster", "replace", "c", "d", "--yes", "--socket", a.socket]

@@ -1,5 +1,6 @@
 import Homeserver
 import MessageLog
+import MatrixModel
 import MultiRaft
 import Partitions
 import Primitives
@@ -61,6 +62,8 @@ struct MemberChangeTests {
         let cluster = try GrowingCluster()
         try cluster.join(2)
         try cluster.run { try $0.isHeld(by: [1], learners: [2]) }
+        try cluster.perform(.changeNode(ChangeNode(NodeID(1), .drain)), in: .control)
+        try cluster.run { try $0.isHeld(by: [2], learners: [1]) }
         try cluster.perform(.changeNode(ChangeNode(NodeID(1), .remove)), in: .control)
         // Cut the power as soon as the node is no longer a member of any partition.
         try cluster.run { cluster in
@@ -76,16 +79,18 @@ struct MemberChangeTests {
         try cluster.write("#after")
     }
 
-    /// At that point the node list contains one node, which is not the one that holds the data.
-    @Test("A node removed before the only other node has caught up first transfers all its data")
+    @Test("The only voter cannot be removed until a drain has transferred all its data")
     func removedEarly() throws {
         let cluster = try GrowingCluster()
         try cluster.write("#early:t.example")
         try cluster.join(2)
-        try cluster.perform(.changeNode(ChangeNode(NodeID(1), .remove)), in: .control)
+        let removal = Command.Action.changeNode(ChangeNode(NodeID(1), .remove))
+        #expect(throws: MatrixError.self) { try cluster.perform(removal, in: .control) }
+        try cluster.perform(.changeNode(ChangeNode(NodeID(1), .drain)), in: .control)
         try cluster.run { cluster in
             try cluster.all.allSatisfy { try cluster.voters($0, at: 2) == [2] }
         }
+        try cluster.perform(removal, in: .control)
         #expect(try cluster.holds("#early:t.example", at: 2))
     }
 

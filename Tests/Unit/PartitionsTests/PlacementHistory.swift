@@ -53,7 +53,7 @@ struct PlacementHistory {
         let staying = nodes.values.count { !$0.isDraining }
         let voters = groups[0].members.voters
         try #require(!groups[0].members.isJoint, "seed \(seed)")
-        try #require([1, 3, 5].contains(voters.count) || voters.count == 2 && staying < 3, "seed \(seed)")
+        try #require([1, 3, 5].contains(voters.count) || nodes.count == 2, "seed \(seed)")
         if staying >= 3 {
             try #require(voters.count == Placement.voterCount(of: staying), "seed \(seed)")
             try #require(!voters.contains { nodes[$0.node.raw]!.isDraining }, "seed \(seed)")
@@ -148,12 +148,13 @@ struct PlacementHistory {
         case .change(let change)?:
             let before = group.members
             group.members = try before.applying(change)
-            let counts = before.voters.count == 1 ? [1, 2, 3, 5] : [2, 3, 5]
-            try #require(counts.contains(group.members.voters.count), "seed \(seed)")
+            // The second partition can miss the time in which the first had three voters.
+            let few = before.voters.count > 1 ? [2] : index == 0 ? [1] : [1, 2]
+            try #require((few + [3, 5]).contains(group.members.voters.count), "seed \(seed)")
             if index == 0, before.voters.count >= 3, group.members.voters.count < 3 {
                 try #require(nodes.values.count { !$0.isDraining } < 3, "seed \(seed)")
             }
-            let grows = group.members.voters.count > before.voters.count
+            let grows = group.members.voters.count > max(before.voters.count, 2)
             for newVoter in group.members.voters where grows && !before.isVoter(newVoter) {
                 try #require(hasMajority(group, without: newVoter), "seed \(seed)")
             }

@@ -151,6 +151,14 @@ struct PlacementTests {
             chosen: [1, 2, 4],
             step: change((.addVoter, 4))
         ),
+        // A draining learner votes again if there is no other third voter.
+        Case(
+            voters: [1, 2, 3],
+            learners: [4],
+            nodes: "1 2 4d",
+            chosen: [1, 2, 4],
+            step: change((.addVoter, 4), (.remove, 3))
+        ),
         // A node that lost its disk returns as a new replica, which replaces the old one.
         Case(
             voters: [1, 2, 3],

@@ -42,7 +42,7 @@ extension Node {
     /// Returns the replicas that will replace the lost ones, or none if no other node has a copy.
     ///
     /// - Throws: `NodeError.onlyVoterLost` if no other node could ever add them. This happens in a
-    ///   two-node cluster, where only one node votes.
+    ///   cluster that has not yet grown to three nodes, where only one node votes.
     func successors(
         of lost: [LogFinding],
         _ recovery: LogRecovery<Store, Store>

@@ -116,10 +116,18 @@ package struct Placement: Sendable {
             + ready
             + leaving.filter { $0.presence != .down }
             + leaving.filter { $0.presence == .down }
-        if keepsTwoCopies { count = max(count, 2, min(candidates.count, 3)) }
+        var lastResort: [PlacedNode] = []
+        if keepsTwoCopies {
+            // Even a draining learner is better than no third voter.
+            if candidates.count < 3 {
+                lastResort = nodes.filter { !candidates.contains($0) && isReady($0.replica) }
+            }
+            count = max(count, 2, min(candidates.count + lastResort.count, 3))
+        }
         let voters = votersUnderPolicy(among: candidates, expected: staying + others)
         let awaited = spares.filter { !ready.contains($0) }
-        return (voters ?? Array((candidates + awaited).prefix(count))).map(\.id).sorted()
+        return (voters ?? Array((candidates + lastResort + awaited).prefix(count))).map(\.id)
+            .sorted()
     }
 
     /// Whether acknowledged writes are on two disks now, and must stay so.

@@ -85,7 +85,11 @@ extension AdminCommands {
 
     /// Makes this node the only voter. The other voter must agree, so this precedes its removal.
     private func takeAllVotes(from leaving: ClusterView.KnownNode) throws(AdminFailure) {
-        let own = try view.find("\(node.number)", try view.clusterStatus())
+        let status = try view.clusterStatus()
+        let own = try view.find("\(node.number)", status)
+        guard status.nodes.count(where: { !$0.isRemoved }) == 2 else {
+            throw .badArgument("A third node has joined. Wait until it votes, or remove it first.")
+        }
         guard own.id != leaving.id, own.row?.state != .draining else {
             throw .badArgument(
                 "Run this command on the node that stays. That node must not be drained."

@@ -20,11 +20,6 @@ extension ConsolePage {
     )
 }
 
-extension ClusterStatusResponse {
-    /// The nodes that have not been removed.
-    var members: [NodeResponse] { nodes.filter { $0.state != "removed" } }
-}
-
 /// The parts that the Overview and Cluster pages share.
 extension ConsoleContext {
     func nodesTile(_ status: ClusterStatusResponse) -> HTML {

@@ -240,7 +240,9 @@ struct ReplicaHistory {
             if let group = disks[own].groups.first(where: { $0.since == next }) {
                 // An even number of voters tolerates no more failures than the odd number below it.
                 // But only two replicas may remain after a removal or the loss of a region.
-                let few = !fenced.isEmpty ? [2] : members.voters.count > 1 ? [1, 2] : [1]
+                // The other partitions can miss the time in which the control partition had three.
+                let mayHaveTwo = members.voters.count > 1 || partition != .control
+                let few = !fenced.isEmpty ? [2] : mayHaveTwo ? [1, 2] : [1]
                 guard (few + [3, 5]).contains(group.members.voters.count) else {
                     throw Violation(
                         "a partition has 1, 3 or 5 voters, or 2 after it has lost one",

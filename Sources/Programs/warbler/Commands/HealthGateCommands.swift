@@ -18,7 +18,7 @@ struct ClusterCanStop: ParsableCommand {
 
             With --wait, the command waits until that is the case, all other nodes are up and have \
             caught up, and no partition is out of service. A cluster of one or two nodes cannot \
-            keep its quorum without its only voter. In that case, --wait succeeds with a warning.
+            keep its quorum without any of its voters. In that case, --wait succeeds with a warning.
 
             --wait also takes the stop lease, so that the command fails for all other nodes until \
             this node has restarted or 15 minutes have passed. See \

@@ -24,6 +24,9 @@ package struct ClusterStatusResponse: Codable, Sendable {
     /// The values that `auditLog` describes, or nil if the copies have not been compared yet.
     package var auditVerification: AuditVerification?
 
+    /// The nodes that have not been removed.
+    package var members: [NodeResponse] { nodes.filter { $0.state != "removed" } }
+
     /// The result of comparing the nodes' copies of the audit log.
     package struct AuditVerification: Codable, Sendable {
         package let diverged: Bool
