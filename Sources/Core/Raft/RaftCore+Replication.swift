@@ -237,6 +237,11 @@ extension RaftCore {
         guard Self.areContiguous(message.entries, after: previous) else {
             throw .malformed(.append)
         }
+        if previous.index <= log.committed {
+            // Logs that agree on an entry agree on all earlier entries.
+            let overlap = min(Int(log.committed.raw - previous.index.raw), message.entries.count)
+            try checkAgainstCommitted(overlap == 0 ? previous : message.entries[overlap - 1].id)
+        }
         if previous.index < log.committed {
             response.index = log.committed
         } else if let known = log.append(message.entries, after: previous) {
@@ -264,6 +269,21 @@ extension RaftCore {
             messagesAfterAppend.removeLast()
         }
         send(response)
+    }
+
+    /// Throws if an entry of the current leader proves that the leader lacks a committed entry,
+    /// which Raft excludes as long as no disk forgets a write (Raft paper, section 5.4.3).
+    func checkAgainstCommitted(_ entry: EntryID) throws(StepError) {
+        guard entry.index > .zero, entry.index <= log.committed else { return }
+        if case .term(let own) = log.term(at: entry.index) {
+            guard own != entry.term else { return }
+        } else {
+            // The local entry is compacted or corrupt, but terms never decrease along a log.
+            guard case .term(let last) = log.term(at: log.committed), entry.term > last else {
+                return
+            }
+        }
+        throw .contradicted(at: entry.index)
     }
 
     private static func areContiguous(_ entries: [Entry], after previous: EntryID) -> Bool {

@@ -25,7 +25,8 @@ extension RaftCore {
         return true
     }
 
-    mutating func handleSnapshot(_ message: Message) {
+    mutating func handleSnapshot(_ message: Message) throws(StepError) {
+        if let snapshot = message.snapshot { try checkAgainstCommitted(snapshot.id) }
         var response = Message(.appendResponse, to: message.from)
         if let snapshot = message.snapshot, restore(snapshot) {
             response.index = log.lastIndex

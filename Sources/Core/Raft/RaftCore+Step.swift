@@ -71,15 +71,16 @@ extension RaftCore {
             recordLeaderContact(from: message.from)
             // Accept no entries during the rollback check. If peers report a rollback, the data
             // directory is set aside with everything stored in the meantime.
-            guard rollbackCheckTicksLeft == 0 else { return }
+            guard rollbackCheckTicksLeft == 0, acceptsEntries else { return }
             try handleAppend(message)
         case .heartbeat:
             recordLeaderContact(from: message.from)
-            guard rollbackCheckTicksLeft == 0 else { return }
+            guard rollbackCheckTicksLeft == 0, acceptsEntries else { return }
             try handleHeartbeat(message)
         case .snapshot:
             recordLeaderContact(from: message.from)
-            handleSnapshot(message)
+            guard acceptsEntries else { return }
+            try handleSnapshot(message)
         case .propose:
             guard leader != .none, settings.forwardsToLeader else { throw .proposalDropped }
             relay(message, to: leader)
@@ -117,13 +118,13 @@ extension RaftCore {
         switch message.kind {
         case .append:
             becomeFollower(term: message.term, leader: message.from)
-            try handleAppend(message)
+            if acceptsEntries { try handleAppend(message) }
         case .heartbeat:
             becomeFollower(term: message.term, leader: message.from)
             try handleHeartbeat(message)
         case .snapshot:
             becomeFollower(term: message.term, leader: message.from)
-            handleSnapshot(message)
+            if acceptsEntries { try handleSnapshot(message) }
         case .voteResponse where role == .candidate, .preVoteResponse where role == .preCandidate:
             count(message)
         case .propose: throw .proposalDropped
@@ -148,6 +149,10 @@ extension RaftCore {
         default:
             guard let position = tracker.position(of: message.from) else { return }
             switch message.kind {
+            case .appendResponse where !message.rejects && message.index > log.lastIndex:
+                // The follower confirms entries that this leader never sent, so it stores none of
+                // the leader's own. The next append shows it the contradiction.
+                throw .malformed(.appendResponse)
             case .appendResponse: handleAppendResponse(message, from: position)
             case .heartbeatResponse: handleHeartbeatResponse(message, from: position)
             default: break

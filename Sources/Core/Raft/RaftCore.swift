@@ -36,6 +36,8 @@ struct RaftCore {
     var acceptsProposals = true
     /// If false, the replica never becomes leader. It still votes, and a leader remains leader.
     var mayBecomeLeader = true
+    /// If false, a follower responds to no message of its leader, which then sends no entries.
+    var acceptsEntries = true
     /// During a restart of the group, the entry that a candidate's log must cover.
     var restartEntry: EntryID?
     /// No membership change may be proposed before this index is applied.

@@ -20,6 +20,9 @@ package enum StepError: Error, Equatable, Sendable {
     /// The leader knows that this replica stored `commit`, but the log ends earlier, so
     /// acknowledged entries were lost. The replica must stop and be rebuilt with a new ID.
     case logLost(commit: LogIndex, lastIndex: LogIndex)
+    /// The leader has another entry at an index that this replica knows to be committed, so a
+    /// majority has lost acknowledged writes. This replica may hold their only copy.
+    case contradicted(at: LogIndex)
     /// The entries are not contiguous with each other or with the stated previous entry.
     case malformed(MessageKind)
 }

@@ -165,6 +165,19 @@ extension RaftNode {
         set { core.mayBecomeLeader = newValue }
     }
 
+    /// Whether a follower stores new entries. If false, it still votes and knows its leader, and
+    /// it later catches up like any lagging replica.
+    package var acceptsEntries: Bool {
+        get { core.acceptsEntries }
+        set { core.acceptsEntries = newValue }
+    }
+
+    /// The last index that may be handed out to be applied, or nil to apply all committed entries.
+    package var applyLimit: LogIndex? {
+        get { core.log.applyLimit }
+        set { core.log.applyLimit = newValue }
+    }
+
     /// Appends a membership change to the leader's log. If `command` is given, it is appended
     /// atomically, directly before the change.
     ///

@@ -170,7 +170,7 @@ struct PaperReplicationTests {
         try group[1].step(.from(2, .append, term: 1, index: 2, logTerm: 1, commit: 2))
         group.work(1)
         group.network = []
-        try group[1].step(.from(3, .append, term: 2, index: 1, logTerm: 1, entries: [2]))
+        try group[1].step(.from(3, .append, term: 2, entries: [1]))
         #expect(group.sent(by: 1).map(\.index) == [LogIndex(2)])
         #expect(group.terms(1) == [1, 1])
     }

@@ -17,6 +17,8 @@ struct RaftLog {
     private let maxApplyingBytes: Int
     private var applyingBytes = 0
     private var isApplyingPaused = false
+    /// The last index that the caller allows to be applied.
+    var applyLimit: LogIndex?
     /// The index of a corrupt entry that must be repaired before any later entry can be applied.
     private(set) var faultAt: LogIndex?
     /// The index of a corrupt entry that a follower needs.
@@ -208,7 +210,8 @@ struct RaftLog {
 
     /// Returns the last index that may be applied now.
     private func appliableEnd(allowUnstable: Bool) -> LogIndex {
-        allowUnstable ? committed : min(committed, unstable.offset.previous)
+        let end = min(committed, applyLimit ?? committed)
+        return allowUnstable ? end : min(end, unstable.offset.previous)
     }
 
     func hasNextCommitted(allowUnstable: Bool) -> Bool {
