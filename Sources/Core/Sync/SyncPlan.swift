@@ -5,8 +5,8 @@ package import Primitives
 /// account's data, the client's token and the applied indexes, before any room is read.
 ///
 /// If the token is ahead of this node in a room's partition, that partition's rooms are omitted and
-/// the token keeps its position. For the account, this node must have applied everything that the
-/// token covers.
+/// the token keeps its position. If it is ahead in the account's partition, only the joined rooms
+/// that this node knows continue.
 package struct SyncPlan: Sendable {
     /// The section of the response in which a room appears. Ranges are log indexes of the room's
     /// partition, from after `since` up to and including `until`.
@@ -187,6 +187,9 @@ package struct SyncPlanner: Sendable {
                 )
             }
         }
+        if let since, since.account > applied(account) {
+            positions = since.positions(advancedTo: positions, knowingRoomsUntil: applied(account))
+        }
         // The client's token may be ahead of this node, and positions must never move backwards.
         return SyncPlan(
             rooms: rooms,
@@ -296,6 +299,21 @@ package struct SyncPlanner: Sendable {
 }
 
 extension StreamToken {
+    /// Returns the next positions from a node that knows the account only up to `known`. Where a
+    /// position advances, the rooms that the user has joined since then miss the new events, so
+    /// they are later sent in full.
+    fileprivate func positions(
+        advancedTo planned: [Position],
+        knowingRoomsUntil known: LogIndex
+    ) -> [Position] {
+        positions.map { old in
+            guard let new = planned.first(where: { $0.partition == old.partition }),
+                new.roomsUntil == nil, new.index > old.index || old.roomsUntil ?? known < known
+            else { return old }
+            return Position(new.partition, new.index, roomsUntil: known)
+        }
+    }
+
     /// Returns whether the client has received its user's join to the room.
     package func knows(_ room: RoomMembership) -> Bool {
         self[room.partition] != nil && room.entered <= roomsUntil(room.partition)

@@ -89,7 +89,7 @@ struct ChangingNodesTests {
         #expect(StreamToken(synced.nextBatch)?[partition] == StreamToken(token)?[partition])
     }
 
-    @Test("A node that lags in the account's partition returns no rooms and an unchanged token")
+    @Test("A node that lags in the account's partition fails with 503")
     func accountBehind() throws {
         let fixture = Fixture()
         let first = try #require(try fixture.ahead.sync(fixture.user).view).nextBatch
@@ -101,9 +101,7 @@ struct ChangingNodesTests {
         fixture.behind.advance(fixture.world.map.partition(of: fixture.away))
         let response = fixture.behind.sync(fixture.user, since: left.nextBatch)
         fixture.behind.fireTimers()
-        let synced = try #require(try response.view)
-        #expect(synced["rooms"] == nil)
-        #expect(synced.nextBatch == left.nextBatch)
+        #expect(response.isBehind)
     }
 
     /// A regression test for a bug that the simulator found: a display name change, propagated to
@@ -338,8 +336,9 @@ private struct RoamingScenario {
                 node.advance(pick(world.map.all), by: 1 + Int(random.next() % 3))
             }
         }
-        let received = try #require(try response.view)
-        try receive(received)
+        // Only a node that lacks changes of the account may refuse.
+        if response.isBehind { return #expect(node.lags(behind: since, for: alice)) }
+        try receive(#require(try response.view))
     }
 
     private mutating func receive(_ response: JSONView) throws {

@@ -126,6 +126,18 @@ final class FollowingNode: @unchecked Sendable {
         var view: JSONView? {
             get throws { try result.map { try JSONDocument(parsing: $0.get()).root } }
         }
+
+        /// Whether the node has refused the request because it is catching up.
+        var isBehind: Bool {
+            guard case .failure(let error)? = result else { return false }
+            return error.status == 503
+        }
+    }
+
+    /// Returns whether a token or a sliding sync position is ahead in the user's account.
+    func lags(behind position: String?, for user: UserID) -> Bool {
+        let token = position.flatMap { StreamToken(String($0.prefix { $0 != "." })) }
+        return token?.account ?? .zero > applied[world.map.partition(of: user)] ?? .zero
     }
 
     func sync(

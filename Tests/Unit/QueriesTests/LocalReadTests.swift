@@ -163,7 +163,7 @@ struct LocalSyncTests {
         node.canReachLeaders = false
         node.unreachable = Set(world.map.all)
         #expect(try node.sync(user).view?.joined(room) != nil)
-        #expect(try bodies(node.sync(user, since: since)) == [])
+        #expect(node.sync(user, since: since).isBehind)
         let sliding = try node.slidingSync(user, #"{"lists":{"all":{"ranges":[[0,9]]}}}"#)
         #expect(try sliding.view?.at("rooms", room) != nil)
     }

@@ -131,7 +131,7 @@ private struct SlidingScenario {
                 from: position
             )
             if let usual = usual.result, let careful = careful.result {
-                #expect(try usual.get() == careful.get())
+                #expect(usual == careful)
             }
         }
         let body = body(subscribing: isPlain ? nil : pick(rooms + [""]))
@@ -150,6 +150,7 @@ private struct SlidingScenario {
             timeout: random.next() % 2 * 30_000
         )
         try wait(for: response, at: node)
+        if response.isBehind { return #expect(node.lags(behind: position, for: alice)) }
         try receive(#require(try response.view))
     }
 
@@ -208,6 +209,7 @@ private struct SlidingScenario {
         let filter = #"{"room":{"timeline":{"limit":\#(1 + random.next() % 5)}}}"#
         let response = node.sync(user, since: since, filter: filter, state: .after)
         try wait(for: response, at: node)
+        if response.isBehind { return #expect(node.lags(behind: since, for: alice)) }
         let received = try #require(try response.view)
         since = received.nextBatch
         for part in ["join", "leave", "invite"] {

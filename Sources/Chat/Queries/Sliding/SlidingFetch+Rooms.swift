@@ -84,6 +84,8 @@ extension SlidingFetch {
         _ draft: inout Draft
     ) throws -> SentRooms.SentConfiguration? {
         let entry = base.account.memberships[room.entry]
+        // The client may already know that this invitation or removal is obsolete.
+        guard room.isJoined || !base.isAccountAhead else { return room.before }
         guard let selection = draft.selection[room.entry] else {
             guard !isLeaving(room) else { return nil }
             // Activity in an unselected room means that the room must later be sent in full again.

@@ -48,11 +48,6 @@ struct SlidingFetch {
     }
 
     func compose(deferring deferred: Set<PartitionID>) throws -> SyncFetch.SyncResponse {
-        if let known, known.stream.account > base.applied(base.sync.account) {
-            // The client has newer memberships than this node, so the response is empty and the
-            // position is unchanged.
-            return response(known.text, SlidingBody(now: .zero, lists: []), SlidingExtensions())
-        }
         let typing = service.feed.typingUpdates(
             base.listening.subscription,
             known: known?.stream.typing.typists ?? [],
@@ -92,10 +87,11 @@ struct SlidingFetch {
             && hasSentAll(candidates, selection, rooms)
         let request = base.sync.sliding.flatMap { isAll && $0.isCacheable ? $0 : nil }
         let idle = request.map { ($0, selection.counts, extensions.idle) }
-        return response(
-            next.text,
-            draft.body,
-            extensions,
+        let position = next.text
+        return SyncFetch.SyncResponse(
+            isEmpty: draft.body.isEmpty && extensions.isEmpty,
+            body: draft.body.finish(position: position, extensions),
+            next: position,
             idle: idle.map { .sliding($0, lists: $1, $2) }
         )
     }
@@ -110,20 +106,6 @@ struct SlidingFetch {
         return candidates.allSatisfy {
             selection[$0.entry] == nil || sent[memberships[$0.entry].roomID] != nil
         }
-    }
-
-    private func response(
-        _ position: String,
-        _ body: SlidingBody,
-        _ extensions: SlidingExtensions,
-        idle: CaughtUpPosition.Idle? = nil
-    ) -> SyncFetch.SyncResponse {
-        SyncFetch.SyncResponse(
-            isEmpty: body.isEmpty && extensions.isEmpty,
-            body: body.finish(position: position, extensions),
-            next: position,
-            idle: idle
-        )
     }
 
     /// Returns whether the rooms of a partition cannot be served at present. Their sent state stays

@@ -155,7 +155,7 @@ extension SyncFetch {
     ///
     /// - Parameter messageOnlyRooms: The rooms without membership or device changes.
     func deviceSection(
-        _ plan: SyncPlan?,
+        _ plan: SyncPlan,
         _ messageOnlyRooms: Set<Int>,
         deferring deferred: Set<PartitionID>
     ) throws -> (section: DeviceSection, last: StreamPosition, hasMore: Bool) {
@@ -164,7 +164,6 @@ extension SyncFetch {
         // keys.
         let deviceCounts = account.deviceCounts.value[sync.requester.deviceID] ?? DeviceCountsRow()
         var section = DeviceSection(deviceCounts)
-        guard let plan else { return (section, last, false) }
         var hasMore = false
         if deviceCounts.waiting > 0 { hasMore = try addMessages(to: &section, &last) }
         // An initial sync needs no device list changes, because the client tracks no devices yet.

@@ -241,7 +241,7 @@ extension ReadService {
     func prepare(_ request: SyncRequest, after caughtUp: CaughtUpPosition) -> PreparedSync? {
         guard request.mayWait, request.since == caughtUp.next,
             caughtUp.satisfies(of: request.sliding),
-            knownFilter(request) === caughtUp.filter
+            knownFilter(request) === caughtUp.filter, isReachable(request.requester.userID)
         else { return nil }
         return PreparedSync(
             requester: request.requester,
@@ -352,7 +352,7 @@ extension ReadService {
     /// its partition, so that the token does not skip it.
     ///
     /// - Parameter isLast: Whether to respond with what this node has, even if the client's token
-    ///   is ahead.
+    ///   is ahead in the partition of a room.
     /// - Parameter isPeek: Whether to use only data in memory. See `peek`.
     func syncPass(
         _ sync: PreparedSync,
@@ -401,6 +401,15 @@ extension ReadService {
             if !sync.fullState || sync.since == nil {
                 deferred.formUnion(stalled)
             }
+            let homes = account.rooms.value.partitions.lazy.map(\.partition)
+            if let since = fetch.since, fetch.isAccountAhead {
+                // If this node merely lags, the client's next request can reach a better one.
+                guard stalled.contains(sync.account), !sync.fullState else {
+                    throw MatrixError.behind
+                }
+                // The user has left the rooms of the partitions that the token omits.
+                deferred.formUnion(homes.filter { since[$0] == nil })
+            }
             var stalePartitions = staleness.possiblyStale(
                 sync.account,
                 account.rooms.value,
@@ -413,6 +422,15 @@ extension ReadService {
             }
             do {
                 let response = try fetch.compose(deferring: deferred)
+                try view.eventLoopBudget?.checkResponse(bytes: response.body.count)
+                // Otherwise the client would look connected although nothing can arrive.
+                if response.isEmpty, sync.since != nil,
+                    staleness.unreachable.contains(sync.account),
+                    homes.allSatisfy({ staleness.unreachable.contains($0) || deferred.contains($0) }
+                    )
+                {
+                    throw MatrixError.behind
+                }
                 // With the latest keys, the deferred rooms can be sent.
                 if lacksKey, staleness.mayLackKeys, sync.keyBarriersLeft > 0 {
                     stalePartitions.insert(.keys)

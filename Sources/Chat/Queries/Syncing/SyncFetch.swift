@@ -80,7 +80,7 @@ final class SyncFetch {
                 missing.append(origin)
             }
         }
-        if since.account > applied(sync.account) {
+        if isAccountAhead {
             missing.append(StreamToken.Position(sync.account, since.account))
         }
         guard account.rooms.value.newest > since.account else { return missing }
@@ -103,6 +103,9 @@ final class SyncFetch {
         since?[partition].map { $0 > applied(partition) } ?? false
     }
 
+    /// Whether the client has received changes of its account that this node has not applied.
+    var isAccountAhead: Bool { since.map { $0.account > applied(sync.account) } ?? false }
+
     struct SyncResponse {
         /// Whether the response contains nothing that a client waits for.
         let isEmpty: Bool
@@ -118,18 +121,6 @@ final class SyncFetch {
     func compose(deferring deferred: Set<PartitionID>) throws -> SyncResponse {
         if let sliding = sync.sliding {
             return try SlidingFetch(self, sliding.parameters, position).compose(deferring: deferred)
-        }
-        if let since, since.account > applied(sync.account) {
-            // The client has newer memberships than this node, so the response is empty and the
-            // token is unchanged.
-            var body = SyncBody(now: service.now(), reserving: 256)
-            let device = try deviceSection(nil, [], deferring: deferred).section
-            return SyncResponse(
-                isEmpty: true,
-                body: body.finish(nextBatch: since.text, device),
-                next: since.text,
-                idle: nil
-            )
         }
         let typing = service.feed.typingUpdates(
             listening.subscription,

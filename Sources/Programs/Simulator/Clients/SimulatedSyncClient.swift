@@ -1,5 +1,6 @@
 import MatrixModel
 import Primitives
+import Sync
 
 /// The `/sync` client of one device, which accumulates the room events from successive responses.
 struct SimulatedSyncClient {
@@ -12,10 +13,18 @@ struct SimulatedSyncClient {
 
         func knows(_ event: EventID) -> Bool { known.contains(event) }
 
+        fileprivate func overlaps(_ timeline: JSONView) -> Bool {
+            Self.events(in: timeline).contains(where: knows)
+        }
+
+        private static func events(in timeline: JSONView) -> [EventID] {
+            let ids = timeline["events"]?.elements.compactMap { $0["event_id"]?.string } ?? []
+            return ids.map(EventID.init(trusted:))
+        }
+
         fileprivate mutating func add(_ timeline: JSONView) throws(Violation) {
             if timeline["limited"]?.bool == true { gaps.insert(events.count) }
-            let ids = timeline["events"]?.elements.compactMap { $0["event_id"]?.string } ?? []
-            for event in ids.map(EventID.init(trusted:)) {
+            for event in Self.events(in: timeline) {
                 guard known.insert(event).inserted else {
                     throw Violation("sync repeats no events", "event \(event) was returned twice")
                 }
@@ -30,6 +39,9 @@ struct SimulatedSyncClient {
     private(set) var poll: UInt64 = 0
     private(set) var since: String?
     private(set) var rooms: [RoomID: ReceivedTimeline] = [:]
+    /// The rooms that may be sent in full once more, because a token has withdrawn recent joins.
+    /// Only a node that is cut off from the account's partition issues such a token.
+    private var withdrawnRooms: Set<RoomID> = []
     private(set) var ownWrites = OwnWrites()
     private(set) var e2eeInbox = E2EEInbox()
     /// The users who are typing, by room. A user remains listed until a response removes the user.
@@ -72,12 +84,24 @@ struct SimulatedSyncClient {
                 let room = RoomID(trusted: member.key)
                 receiveTyping(member.value["ephemeral"]?["events"], in: room)
                 guard let timeline = member.value["timeline"] else { continue }
+                if withdrawnRooms.remove(room) != nil, rooms[room]?.overlaps(timeline) == true {
+                    rooms[room] = nil
+                }
                 try rooms[room, default: ReceivedTimeline()].add(timeline)
             }
         }
         ownWrites.receive(response, at: time)
         try e2eeInbox.receive(response, isFirst: isFirst, at: time)
-        since = response["next_batch"]?.string
+        let next = response["next_batch"]?.string
+        if let old = since.flatMap({ StreamToken($0) }),
+            let new = next.flatMap({ StreamToken($0) }),
+            new.positions.contains(where: {
+                $0.roomsUntil ?? new.account < old.roomsUntil($0.partition)
+            })
+        {
+            withdrawnRooms = Set(rooms.keys)
+        }
+        since = next
     }
 
     private mutating func receiveTyping(_ events: JSONView?, in room: RoomID) {
