@@ -35,6 +35,7 @@ BUG_OPTIONS = {
     "no-fence": RECOVERY_OPTIONS,
     "token-not-reset": RECOVERY_OPTIONS,
     "own-write-ignored": REGION_OPTIONS,
+    "served-before-stored": REGION_OPTIONS,
     "home-ignored": ACCOUNT_OPTIONS,
     "to-device-queue-not-loaded": ACCOUNT_OPTIONS,
     "damage-truncated": ("--nodes", 3, "--no-members", "--minutes", 0.5),
@@ -53,7 +54,12 @@ BUG_OPTIONS = {
     "timeout-skips-queue": CONVERSATION_OPTIONS,
 }
 #: The first seed for the bugs that the runs directly after seed 5 do not trigger.
-BUG_SEEDS = {"to-device-queue-not-loaded": 10, "installation-keeps-sessions": 12, "no-fence": 17}
+BUG_SEEDS = {
+    "to-device-queue-not-loaded": 10,
+    "installation-keeps-sessions": 12,
+    "no-fence": 17,
+    "served-before-stored": 20,
+}
 #: The CPU time within which the simulator must find a planted bug.
 DETECTION_SECONDS = 30
 

@@ -66,6 +66,8 @@ package enum PlantedBug: String, CaseIterable, Sendable {
     case removalUnchecked = "removal-unchecked"
     /// A partition that loses one of three voters continues with one voter instead of two.
     case secondVoterDropped = "second-voter-dropped"
+    /// A node of a multi-region cluster serves entries before their commit index is on its disk.
+    case servedBeforeStored = "served-before-stored"
 
     /// The enabled bug. Only the simulator sets it, before anything else runs.
     package nonisolated(unsafe) static var active: PlantedBug?

@@ -7,6 +7,7 @@ package import Partitions
 import Platform
 package import Primitives
 import Projections
+import Raft
 import RocksKeyValue
 
 /// An error that prevents the node from starting.
@@ -81,6 +82,14 @@ package struct StartFailure: Error, CustomStringConvertible {
                     + "contains (boot epoch \(error.start)). Either the directory was rolled "
                     + "back to an older copy, or a second process is running on a copy of it. "
                     + "Stop any such process, then start this node again."
+            )
+        case StepError.contradicted(let index):
+            self.init(
+                .logDiverged,
+                "The leader contradicts log entry \(index), which this node knows to be committed. "
+                    + "The other nodes have lost acknowledged writes, probably because their "
+                    + "disks were restored from images. Nothing was deleted on this node",
+                remedy: "See `warbler guide Failures#nodes-restored-from-disk-images`."
             )
         case let error as UnappliableEntry:
             self.init(

@@ -40,6 +40,8 @@ extension Simulation {
             note("\(fault) on node \(node.id)")
             try crash(number)
             node.disk.rollBack(to: copy)
+            // Until its peers report the rollback, the node cannot know that it has lost anything.
+            node.served = node.served.map { _ in .zero }
             lastNodeWithLoss = number
         case .fullDisk:
             note("\(fault) on node \(node.id)")
@@ -48,6 +50,12 @@ extension Simulation {
                 node.disk.fill()
             } else {
                 node.process?.node.updateStorageSpace(.critical)
+                if fault.choice >> 41 & 1 == 0,
+                    histories.allSatisfy({ $0.members.voters.count > 2 })
+                {
+                    node.process?.node.pauseReplication(of: Set(slots.partitions))
+                    markImpaired(fault.kind, of: number, for: fault.lasts)
+                }
             }
             effect = .fullDisk(node: number)
             spaceReturns = now + fault.lasts
@@ -78,6 +86,7 @@ extension Simulation {
             try start(number)
         } else {
             node.process?.node.updateStorageSpace(.enough)
+            node.process?.node.pauseReplication(of: [])
         }
     }
 

@@ -64,6 +64,11 @@ extension Simulation {
             effect = cut(links(between: side, and: Array(nodes.indices)))
         case .regionCut:
             effect = cut(links(between: machines(inRegionOf: target), and: Array(nodes.indices)))
+            // A node that starts during a long cut serves without a leader.
+            if fault.lasts > Span.seconds(7), fault.choice >> 44 & 1 == 0, node.isUp {
+                try crash(target)
+                try start(target)
+            }
         case .brokenLink, .brokenRegionLink:
             let isRegional = fault.kind == .brokenRegionLink
             let near = isRegional ? machines(inRegionOf: target) : [target]

@@ -212,6 +212,7 @@ extension Simulation {
                 try checkRegionGoal()
             }
         }
+        try checkServedState(at: number, isStarting: output.serving != nil)
         for partition in output.diverged { try observeDiscard(of: partition, at: number) }
         for partition in output.replaced where !output.diverged.contains(partition) {
             observeInstallation(of: partition, at: number)

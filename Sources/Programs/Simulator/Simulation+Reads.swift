@@ -1,3 +1,5 @@
+import Homeserver
+import Partitions
 import MultiRaft
 import Primitives
 import Projections
@@ -25,6 +27,26 @@ extension Simulation {
             cutCount: histories[slot].cuts.count
         )
         wake(number)
+    }
+
+    /// Checks that a node begins to serve no older state than it has served before, and records
+    /// the state that it serves now. Without regions, every read has a barrier, which `check` covers.
+    func checkServedState(at number: Int, isStarting: Bool) throws(Violation) {
+        let machine = nodes[number]
+        guard let node = machine.process?.node, machine.process?.readPath != nil,
+            node.topology.isMultiRegion
+        else { return }
+        for (slot, partition) in slots.partitions.enumerated() {
+            let (applied, served) = (machine.applied[slot], machine.served[slot])
+            machine.served[slot] = max(applied, served)
+            guard isStarting, applied < served,
+                !node.faults.contains(where: { $0.partition == partition })
+            else { continue }
+            throw Violation(
+                "a node serves no older state than it has served",
+                "node \(machine.id) started with \(partition) at \(applied), but had served \(served)"
+            )
+        }
     }
 
     func check(_ read: NodeOutput.Read, at number: Int) throws {

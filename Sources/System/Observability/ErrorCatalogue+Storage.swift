@@ -58,20 +58,24 @@ extension ErrorCatalogue {
         ),
         Entry(
             .logDiverged,
-            "The replicas of a partition have different rows",
+            "The replicas of a partition have different rows or log entries",
+            exit: 78,
             """
             All replicas take a Raft snapshot at the same log entry and compare digests. The \
             digest of this node differs from that of the majority, or there is no majority for any \
             digest. The cause is faulty hardware or a defect in Warbler. If a majority agrees, the \
             node stops serving the partition and copies it from the other nodes. Otherwise nothing \
-            is overwritten, and some nodes may return wrong data.
+            is overwritten, and some nodes may return wrong data. A node also reports this error \
+            if the leader contradicts one of its committed log entries. It then stops serving the \
+            partition, or exits, and keeps its data.
             """,
             """
             Attach the `divergence-*` files in the data directories of all nodes to a defect \
             report, and test the memory of the machine. If there is no majority, first start all \
             nodes. Then run `warbler rebuild` on each node, which compares the rows with the last \
             agreed snapshot and the log. If it reports differences, stop that node and move the \
-            `state` directory out of the data directory. The next start rebuilds it.
+            `state` directory out of the data directory. The next start rebuilds it. For a \
+            contradicted entry, see `warbler guide Failures#nodes-restored-from-disk-images`.
             """
         ),
         Entry(

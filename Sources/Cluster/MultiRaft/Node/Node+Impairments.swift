@@ -11,6 +11,11 @@ extension Node {
     /// The cause for which this node is impaired, or nil if it is not.
     package var impairment: Impairment? { impairments[shared.node] }
 
+    /// Moves all leaderships, and thus the jobs of leaders, away from these nodes.
+    package func avoidAsLeaders(_ nodes: Set<NodeID>) {
+        scheduler.inbox.put(.control { $0.setNodesWithFailedProbes(nodes) })
+    }
+
     /// The median duration of the recent log syncs, or the duration of a write that hangs. It is
     /// nil before the first sync.
     package var diskLatencyNanoseconds: UInt64? {

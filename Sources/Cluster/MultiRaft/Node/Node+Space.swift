@@ -10,6 +10,12 @@ extension Node {
         scheduler.inbox.put(.input(.space(space)))
     }
 
+    /// Sets the partitions of which this node stores no new entries while it is a follower. It can
+    /// be called before the node starts.
+    package func pauseReplication(of partitions: Set<PartitionID>) {
+        scheduler.inbox.put(.control { $0.pauseReplication(of: partitions) })
+    }
+
     /// Reports whether this node has all uploaded files that it can fetch. Leaders do not promote
     /// its learners while it lacks any.
     package func updateHasFiles(_ hasFiles: Bool) {

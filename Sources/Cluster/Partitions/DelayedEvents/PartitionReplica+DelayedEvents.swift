@@ -26,7 +26,7 @@ extension PartitionReplica {
                 resultLifetime: 0,
                 action: .fireDelayedEvent(FireDelayedEvent(event))
             )
-            try handle(command, token: nil, reading, into: &output)
+            try handle(command, nil, nil, nil, reading, into: &output)
         }
         return !due.isEmpty
     }

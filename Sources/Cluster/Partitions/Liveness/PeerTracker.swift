@@ -49,6 +49,7 @@ struct PeerTracker: Sendable {
     /// The partitions whose replica is known to lack committed entries.
     var partitionsBehind: Set<PartitionID> = []
     var impairmentStatus = ImpairmentStatus()
+    var nodesWithFailedProbes: Set<NodeID> = []
     /// Whether this node must not lead: it is impaired, its disk is stalled or its clock is skewed.
     var isUnfit = false
     /// Whether the local clock disagrees with the majority.
@@ -102,7 +103,10 @@ struct PeerTracker: Sendable {
             && spaces[node].map { $0.rawValue < space.rawValue } == true
     }
 
-    func isImpaired(_ node: NodeID) -> Bool { impairmentStatus.impairments[node] != nil }
+    /// Returns whether a node must not lead, because it is slow or lacks a resource.
+    func isImpaired(_ node: NodeID) -> Bool {
+        impairmentStatus.impairments[node] != nil || nodesWithFailedProbes.contains(node)
+    }
 
     /// Returns whether `node` is live and is not about to stop.
     func isStaying(_ node: NodeID) -> Bool { isLive(node) && !stopping.contains(node) }

@@ -1,5 +1,5 @@
 import Homeserver
-import Primitives
+package import Primitives
 import Raft
 
 /// Keeps leaderships away from the nodes that `ImpairmentDetector` finds slow.
@@ -7,6 +7,11 @@ extension ReplicaScheduler {
     /// Records which nodes are impaired. The change takes effect with the next heartbeats.
     package mutating func setImpairmentStatus(_ status: ImpairmentStatus) {
         peerTracker.impairmentStatus = status
+    }
+
+    /// Treats the nodes that lack a resource like slow ones. The caller keeps them a minority.
+    package mutating func setNodesWithFailedProbes(_ nodes: Set<NodeID>) {
+        peerTracker.nodesWithFailedProbes = nodes
     }
 
     /// Returns whether this node is impaired, and its peers can elect leaders and accept writes

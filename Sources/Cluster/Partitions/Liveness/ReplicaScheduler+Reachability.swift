@@ -28,12 +28,6 @@ extension ReplicaScheduler {
         peerTracker.checksWithoutContact = checks
         let unreachable = Set(checks.filter { $0.value > Self.checksWithoutContactMax }.keys)
         guard unreachable != peerTracker.unreachablePartitions else { return }
-        // After a crash, no leader could repeat which entries are committed, and the last of them
-        // may revoke a token.
-        for id in unreachable.subtracting(peerTracker.unreachablePartitions).sorted() {
-            with(id) { $0.mustStoreCommit = true }
-            touch(id)
-        }
         peerTracker.unreachablePartitions = unreachable
         output.unreachablePartitions = unreachable
     }
@@ -44,7 +38,10 @@ extension ReplicaScheduler {
         let unreachable = peerTracker.unreachablePartitions
         guard unreachable.contains(partition) else { return false }
         let isReplayed = with(partition) { [topology] replica in
-            guard replica.visible >= replica.raft.commitIndex else { return false }
+            // The entry that adds a replica follows everything that its predecessor has served.
+            guard replica.visible >= replica.raft.commitIndex,
+                replica.raft.reader.configuration.contains(replica.raft.id)
+            else { return false }
             if replica.decider.map.reserved.contains(partition) { return true }
             let own = topology.roomPartitions(in: topology.region(of: replica.raft.id.node))
             return unreachable.isDisjoint(with: own) && replica.visible > .zero

@@ -320,10 +320,23 @@ extension PartitionReplica {
         try raft.step(message)
     }
 
+    /// Receives a message, and drops contradictions of committed entries for two seconds before it
+    /// fails. In that time, this node's liveness messages can tell the leader of its rollback.
+    mutating func receive(_ message: Message, tick: UInt64, _ output: inout SchedulerOutput) throws
+    {
+        do {
+            try receive(message, &output)
+        } catch StepError.contradicted(at: _) where tick < (contradictedSince ?? tick) + 20 {
+            contradictedSince = contradictedSince ?? tick
+        }
+    }
+
     /// Returns whether this replica can be replaced: other nodes hold the partition, and one of
     /// them can lead.
     func isReplaceable(after error: any Error) -> Bool {
-        !isAlone && (error is SupersededReplica || raft.configuration.allVoters != [raft.id])
+        // A replacement would delete the only copy of the entries that the majority has lost.
+        if case StepError.contradicted(at: _) = error { return false }
+        return !isAlone && (error is SupersededReplica || raft.configuration.allVoters != [raft.id])
     }
 
     /// Whether no other node has a replica.

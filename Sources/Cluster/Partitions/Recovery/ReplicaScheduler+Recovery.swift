@@ -124,11 +124,8 @@ extension ReplicaScheduler {
             let message = PeerRequest(from: leader.requester, number: token, request)
             return output.peerMessages.append((leader.replica.node, .request(message)))
         }
-        try with(partition) {
-            $0.clock.observe(clock)
-            try $0.handle(command, token: nil, reading, into: &output)
-        }
-        touch(partition)
+        with(partition) { $0.clock.observe(clock) }
+        try decide(command, in: partition, token: nil, reading, &output)
     }
 
     /// Returns what this node has to report, if anything.

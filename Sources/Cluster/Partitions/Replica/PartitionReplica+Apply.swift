@@ -28,14 +28,6 @@ extension PartitionReplica {
         }
     }
 
-    /// Persists the commit index immediately after a membership change or a network cut, because a
-    /// restart may then find no quorum that confirms the index.
-    mutating func storeCommit(into log: inout LogBatch) {
-        guard mustStoreCommit else { return }
-        mustStoreCommit = false
-        if raft.reader.log.storeCommitted(into: &log.rows) { log.mustSync = true }
-    }
-
     /// Moves the applied rows into the iteration's batch. Returns whether there were any.
     mutating func flushRows(_ output: inout SchedulerOutput) -> Bool {
         assertInvariants()

@@ -35,12 +35,12 @@ extension MatrixError {
 extension PartitionReplica {
     /// Decides a command and proposes the resulting facts in one atomic step.
     ///
-    /// - Parameter obstacle: The result of `ReplicaScheduler.obstacle(to:in:)`.
+    /// Requests go through `ReplicaScheduler.decide`, because an obstacle depends on all partitions.
     mutating func handle(
         _ command: Command,
-        token: UInt64?,
-        delivery: Delivery? = nil,
-        obstacle: RemovalObstacle? = nil,
+        _ token: UInt64?,
+        _ delivery: Delivery?,
+        _ obstacle: RemovalObstacle?,
         _ reading: ClockReading,
         into output: inout SchedulerOutput
     ) throws {

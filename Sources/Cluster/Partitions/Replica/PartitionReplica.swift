@@ -58,8 +58,15 @@ package struct PartitionReplica: Sendable {
     /// The last log index at startup, if the node has peers. Earlier entries may add those peers,
     /// so the membership may be stale until this index is applied.
     let membersKnownFrom: LogIndex
-    /// Whether the commit index must be persisted without waiting for the next append.
+    /// Whether the commit index must be persisted without waiting for the next append. After a
+    /// membership change, a restart may find no quorum that confirms the index.
     var mustStoreCommit = false
+    /// The tick at which a leader first contradicted a committed entry.
+    var contradictedSince: UInt64?
+    /// The commit index that `storeCommit` last added to a log batch.
+    var lastStoredCommit = LogIndex.zero
+    /// The commit index when the replica was opened, which covers what it has served before.
+    private let commitAtOpening: LogIndex
     /// The index up to which rows are written and therefore visible to decisions.
     var visible: LogIndex
     /// Whether a block of keys has been applied but its row has not been written yet.
@@ -135,6 +142,7 @@ package struct PartitionReplica: Sendable {
     ) {
         self.id = id
         lastIndexAtOpening = raft.last.index
+        commitAtOpening = raft.commitIndex
         self.raft = raft
         self.decider = decider
         outbox = Outbox(of: id, decider.map)
@@ -159,7 +167,9 @@ package struct PartitionReplica: Sendable {
             // A node cannot operate without the server keys.
             if id == .keys, try !opensServerKeys { return false }
             if raft.isLeader { return isReady }
-            let goal = catchUpTarget > .zero ? catchUpTarget : raft.commitIndex
+            // A new leader can report a lower commit index than its predecessor did.
+            let goal =
+                catchUpTarget > .zero ? max(catchUpTarget, commitAtOpening) : raft.commitIndex
             // A joining replica has no state before its first entry.
             return raft.leader != .none && visible > .zero && visible >= goal
         }

@@ -17,6 +17,7 @@ struct InFlightBatch: Sendable {
     let id: UInt64
     var tasks: [UnsyncedAppend] = []
     var responses: [SchedulerResponse] = []
+    var commits: [StoredCommit] = []
     /// The node's clock floor, if the batch includes it.
     var floor: HybridTimestamp?
     let sinceTick: UInt64
@@ -26,5 +27,5 @@ struct InFlightBatch: Sendable {
         self.sinceTick = sinceTick
     }
 
-    var isEmpty: Bool { tasks.isEmpty && responses.isEmpty && floor == nil }
+    var isEmpty: Bool { tasks.isEmpty && responses.isEmpty && commits.isEmpty && floor == nil }
 }

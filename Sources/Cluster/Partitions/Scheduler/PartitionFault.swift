@@ -25,6 +25,7 @@ package struct PartitionFault: Error, Sendable, CustomStringConvertible {
         case is UnsupportedFormat, LogError.unsupported(_, _, _): return nil
         // The leader knows of more entries in this log than it contains.
         case StepError.logLost(commit: _, lastIndex: _): break
+        case StepError.contradicted(at: _): break
         // Any other invalid message implies nothing about the local data.
         case is StepError: return nil
         default: break

@@ -132,11 +132,9 @@ extension ReplicaScheduler {
             }
             let delivery = Delivery(source: source, sequence: outgoing.sequence)
             carryClock(from: source, to: target)
-            let isHandled: Void? = try with(target) {
-                try $0.handle(command, token: nil, delivery: delivery, reading, into: &output)
+            if try !decide(command, in: target, token: nil, delivery: delivery, reading, &output) {
+                output.refused.append((delivery, target))
             }
-            if isHandled == nil { output.refused.append((delivery, target)) }
-            touch(target)
         }
     }
 
@@ -153,8 +151,7 @@ extension ReplicaScheduler {
                 AcknowledgeOutbox(target: slot.target, upTo: slot.sequence)
             )
         )
-        try with(source) { try $0.handle(command, token: nil, reading, into: &output) }
-        touch(source)
+        try decide(command, in: source, token: nil, reading, &output)
     }
 
     /// Creates the server keys if they do not exist. They are the first keys of a cluster.
@@ -173,8 +170,7 @@ extension ReplicaScheduler {
             resultLifetime: 0,
             action: .createKeys(CreateKeys(partition: .keys, count: settings.serverKeys))
         )
-        try with(.keys) { try $0.handle(command, token: nil, reading, into: &output) }
-        touch(.keys)
+        try decide(command, in: .keys, token: nil, reading, &output)
     }
 
     /// Requests a block of keys from the key partition's leader, local or remote. The block arrives
@@ -215,8 +211,7 @@ extension ReplicaScheduler {
             )
             return
         }
-        try with(.keys) { try $0.handle(command, token: nil, reading, into: &output) }
-        touch(.keys)
+        try decide(command, in: .keys, token: nil, reading, &output)
     }
 
     /// Decides a partition's deferred commands again, if their rows or keys have arrived.
@@ -227,18 +222,14 @@ extension ReplicaScheduler {
         _ output: inout SchedulerOutput
     ) throws {
         for due in with(id, { $0.takeDue(keysArrived: keysArrived) }) ?? [] {
-            let obstacle = obstacle(to: due.command, in: id)
-            try with(id) {
-                try $0.handle(
-                    due.command,
-                    token: due.token,
-                    delivery: due.delivery,
-                    obstacle: obstacle,
-                    reading,
-                    into: &output
-                )
-            }
-            touch(id)
+            try decide(
+                due.command,
+                in: id,
+                token: due.token,
+                delivery: due.delivery,
+                reading,
+                &output
+            )
         }
     }
 }

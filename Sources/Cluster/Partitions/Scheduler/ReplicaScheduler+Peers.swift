@@ -170,7 +170,7 @@ extension ReplicaScheduler {
             output.responses.append(.command(token: token, .unavailable(reason)))
             return
         }
-        let isTaken: Void?
+        let isTaken: Bool
         switch request.content {
         case .command(let command):
             var delivery: Delivery?
@@ -181,23 +181,22 @@ extension ReplicaScheduler {
                     token: token
                 )
             }
-            let obstacle = obstacle(to: command, in: partition)
-            isTaken = try with(partition) {
-                $0.clock.observe(request.clock)
-                try $0.handle(
-                    command,
-                    token: delivery == nil ? token : nil,
-                    delivery: delivery,
-                    obstacle: obstacle,
-                    reading,
-                    into: &output
-                )
-            }
+            with(partition) { $0.clock.observe(request.clock) }
+            let own = delivery == nil ? token : nil
+            isTaken = try decide(
+                command,
+                in: partition,
+                token: own,
+                delivery: delivery,
+                reading,
+                &output
+            )
         case .receipts(let set):
-            isTaken = collect(set, for: partition, after: request.clock, token: token, &output)
+            isTaken =
+                collect(set, for: partition, after: request.clock, token: token, &output) != nil
         }
         touch(partition)
-        guard isTaken == nil else { return }
+        guard !isTaken else { return }
         // Another replica may have become leader in its place.
         let reason = "the remote node does not serve partition \(partition)"
         output.responses.append(.command(token: token, .unavailable(reason)))

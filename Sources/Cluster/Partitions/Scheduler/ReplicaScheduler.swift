@@ -51,6 +51,10 @@ package struct ReplicaScheduler: Sendable {
     var peerTracker = PeerTracker()
     var snapshots = SnapshotCoordinator()
     var recovery = RecoveryTracker()
+    /// Whether a replica or the control partition has changed since `updateApplyLimits`.
+    var areApplyLimitsStale = false
+    /// The partitions that store no new entries here, for lack of disk space.
+    private var paused: Set<PartitionID> = []
     /// The highest feature level that the cluster is known to have reached.
     package internal(set) var featureLevel: FeatureLevel
 
@@ -82,12 +86,20 @@ package struct ReplicaScheduler: Sendable {
     package mutating func add(_ replica: PartitionReplica) {
         touched.insert(replica.id)
         replicas.add(replica, as: replica.id)
-        with(replica.id) { [acceptsProposals, space, snapshots, settings, featureLevel] in
+        areApplyLimitsStale = true
+        with(replica.id) { [acceptsProposals, space, snapshots, settings, featureLevel, paused] in
             ($0.release, $0.featureLevel) = (settings.release, featureLevel)
             if $0.id.hasRaftSnapshots { $0.snapshotLayout = snapshots.stores?.layout }
             $0.raft.acceptsProposals = acceptsProposals
+            $0.raft.acceptsEntries = !paused.contains($0.id)
             $0.decider.space = space
         }
+    }
+
+    /// Sets the partitions whose followers on this node store no new entries.
+    package mutating func pauseReplication(of partitions: Set<PartitionID>) {
+        paused = partitions
+        for id in replicas.ids { with(id) { $0.raft.acceptsEntries = !partitions.contains(id) } }
     }
 
     /// Marks a partition as out of service on this node. Its commands are rejected, and nothing
@@ -143,9 +155,7 @@ package struct ReplicaScheduler: Sendable {
         let written = unwritten
         unwritten.removeAll(keepingCapacity: true)
         if written.contains(.keys) { carryClockOfKeys() }
-        if written.contains(.control) {
-            (membership.clusterMembers, recovery.isStale) = (nil, true)
-        }
+        if written.contains(.control) { noteControlChange() }
         for id in written {
             touched.insert(id)
             // Deferred commands run before new ones.
@@ -157,6 +167,7 @@ package struct ReplicaScheduler: Sendable {
             for id in replicas.ids { try retry(id, keysArrived: true, reading, &output) }
         }
         try readRecovery()
+        try updateApplyLimits()
         let earlierTick = tick
         for input in inputs where !isRejected(input) {
             try take(input, reading, &output)
@@ -222,7 +233,7 @@ package struct ReplicaScheduler: Sendable {
         }
         awaiting = stillAwaiting
         if !awaiting.isEmpty, !unwritten.isEmpty { output.needsAnotherIteration = true }
-        if !output.installed.isEmpty { (membership.clusterMembers, recovery.isStale) = (nil, true) }
+        if !output.installed.isEmpty { noteControlChange() }
         try trimLogs(&log, &batch, &output)
         giveUpAbandonedRequests(about: seen.ids, &output)
         settleRetired(&output)
@@ -239,6 +250,11 @@ package struct ReplicaScheduler: Sendable {
             output.log = log
         }
         return output
+    }
+
+    /// Discards what was derived from the rows of the control partition.
+    private mutating func noteControlChange() {
+        (membership.clusterMembers, recovery.isStale, areApplyLimitsStale) = (nil, true, true)
     }
 
     private mutating func writeFloor(
@@ -322,41 +338,13 @@ package struct ReplicaScheduler: Sendable {
                 let error = MatrixError.needsFinalization(level, at: featureLevel)
                 return output.responses.append(.command(token: token, .rejected(error)))
             }
-            guard replicas.contains(partition) else {
-                if !forward(.command(command), to: partition, after: clock, token, &output) {
-                    output.responses.append(.command(token: token, outcomeWithout(partition)))
-                }
+            guard !forward(.command(command), to: partition, after: clock, token, &output) else {
                 return
             }
-            let obstacle = obstacle(to: command, in: partition)
-            let lead = try with(partition) { replica -> RemoteLeader? in
-                if let leader = replica.remoteLeader { return leader }
-                replica.clock.observe(clock)
-                try replica.handle(
-                    command,
-                    token: token,
-                    obstacle: obstacle,
-                    reading,
-                    into: &output
-                )
-                return nil
-            }
-            touched.insert(partition)
-            guard let lead else {
-                // This command caused the replica to go out of service.
+            with(partition) { $0.clock.observe(clock) }
+            if try !decide(command, in: partition, token: token, reading, &output) {
                 output.responses.append(.command(token: token, outcomeWithout(partition)))
-                return
             }
-            guard let leader = lead else { return }
-            let requester = PeerRequests.Requester.gateway(token: token)
-            sendRequest(
-                leader,
-                .command(command),
-                about: partition,
-                after: clock,
-                for: requester,
-                &output
-            )
         case .receipts(let partition, let set, let clock, let token):
             guard !forward(.receipts(set), to: partition, after: clock, token, &output) else {
                 return
@@ -381,7 +369,7 @@ package struct ReplicaScheduler: Sendable {
                 return
             }
             do {
-                try with(partition) { try $0.receive(message, &output) }
+                try with(partition) { try $0.receive(message, tick: reading.tick, &output) }
             } catch StepError.misdirected, StepError.unknownPeer, StepError.proposalDropped,
                 StepError.malformed
             {
@@ -395,6 +383,7 @@ package struct ReplicaScheduler: Sendable {
                 inFlight.removeFirst()
                 output.responses += first.responses
                 if let stored = first.floor { floor.synced(stored) }
+                for stored in first.commits { finish(stored) }
                 for task in first.tasks {
                     with(task.partition) { [floor] replica in
                         // If the replica has been replaced, its acknowledgements no longer apply.
@@ -442,6 +431,25 @@ package struct ReplicaScheduler: Sendable {
                 try retry(id, keysArrived: true, reading, &output)
             }
         }
+    }
+
+    /// Passes a command to the local replica of a partition. Returns false if there is no replica,
+    /// or if the command has taken it out of service.
+    @discardableResult
+    mutating func decide(
+        _ command: Command,
+        in partition: PartitionID,
+        token: UInt64?,
+        delivery: Delivery? = nil,
+        _ reading: ClockReading,
+        _ output: inout SchedulerOutput
+    ) throws -> Bool {
+        let obstacle = obstacle(to: command, in: partition)
+        let handled: Void? = try with(partition) {
+            try $0.handle(command, token, delivery, obstacle, reading, into: &output)
+        }
+        touched.insert(partition)
+        return handled != nil
     }
 
     /// Buffers receipts for the next receipts entry. Returns `nil` if there is no replica.
@@ -574,7 +582,7 @@ package struct ReplicaScheduler: Sendable {
                 }
                 replica.campaignIfDue()
             }
-            replica.storeCommit(into: &log)
+            replica.storeCommit(into: &log, &batch)
             if let index = replica.raft.faultAt {
                 try replica.checkFormat(ofUnreadable: index)
                 // If other nodes hold the partition, the entry is fetched from them instead.

@@ -33,7 +33,8 @@ extension PartitionReplica {
         guard message.kind == .snapshot, id != .keys, let metadata = message.snapshot else {
             return try step(message)
         }
-        guard message.to == raft.id, message.term >= raft.term, needsSnapshot(at: metadata.id)
+        guard message.to == raft.id, message.term >= raft.term, raft.acceptsEntries,
+            needsSnapshot(at: metadata.id)
         else { return try step(message) }
         guard let offer = try? SnapshotOffer(versioned: metadata.context[...]),
             offer.tail.index == metadata.index, offer.tail.term == metadata.term,

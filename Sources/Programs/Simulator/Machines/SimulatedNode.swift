@@ -44,6 +44,8 @@ final class SimulatedNode {
     private(set) var process: NodeProcess?
     /// The applied index of each partition slot when the simulation last checked it.
     var applied: [LogIndex]
+    /// The highest index of each partition slot that any process on this machine has served.
+    var served: [LogIndex]
     /// The time of the next scheduler iteration. Events for any other time are ignored.
     var nextIteration: UInt64?
     /// The time of the next liveness check. Events for any other time are ignored.
@@ -87,6 +89,7 @@ final class SimulatedNode {
         self.clock = clock
         disk = NodeDisk(slots, observer)
         applied = Array(repeating: .zero, count: slots.count)
+        served = applied
     }
 
     var isUp: Bool { process != nil }
