@@ -4,6 +4,7 @@ import base64
 import shutil
 import subprocess
 import time
+from concurrent.futures import ThreadPoolExecutor
 from datetime import datetime, timedelta, timezone
 
 import pytest
@@ -200,3 +201,21 @@ def test_restore_accepts_a_time_with_an_offset_and_a_file_from_an_editor(context
         restored = _restored(context, key, encoding, moment=moment.isoformat())
         assert read_messages(anna.clone(restored.port), room) == messages
         restored.stop()
+
+
+def test_restore_refuses_another_number_of_partitions_before_it_writes(context):
+    key = _start_backup(context, context.node(settings=FEW).start(), context.scratch / "target")
+    node = context.node("new", settings={"partitions": {"count": 3}})
+    result = restore(node, key)
+    assert result.returncode == 78 and "`partitions.count` must be 8" in result.stderr, result
+    assert not (node.data / "log").exists()
+
+
+def test_only_one_of_two_simultaneous_starts_gets_the_target(context):
+    node, target = context.node(settings=FEW).start(), context.scratch / "target"
+    keys = [context.scratch / name for name in ("first", "second")]
+    with ThreadPoolExecutor(2) as pool:
+        results = list(pool.map(lambda key: node.cli("backup", "start", target, "--recovery-file", key, check=False), keys))
+    (key,) = (key for key, result in zip(keys, results) if result.returncode == 0)
+    wait_for_backup(node)
+    _restored(context, key)

@@ -9,8 +9,10 @@ import pytest
 
 from harness.cluster import Cluster, has_lost_one_of_three
 from harness.defaults import FEW
-from harness.matrix import Client, Refused
+from harness.eventually import eventually
+from harness.matrix import Client, Refused, now
 from harness.node import binary
+from harness.traffic import Traffic
 
 pytestmark = pytest.mark.timeout(240)
 
@@ -96,3 +98,38 @@ def test_replace_continues_after_an_interruption_and_keeps_three_voters(context,
     assert status["failure_tolerance"] == 1 and "d" in _voters(status) and "c" not in _voters(status)
     with anna.clone(d.port) as client:
         assert client.state(room, "m.room.name")["name"] == "Tea"
+
+
+def _has_entry(node, partition, index):
+    """Returns whether the log of a stopped node has an entry."""
+    done = node.offline("log.inspect", {"partition": partition, "from": index, "count": 1})
+    return done.returncode == 0 and bool(json.loads(done.stdout)["result"]["entries"])
+
+
+@pytest.mark.parametrize("moment", ["join", "start", "promotion"])
+def test_replacement_acknowledges_nothing_on_one_disk_if_a_second_node_stops(context, moment):
+    cluster = Cluster(context, 3, FEW)
+    a, b, c = cluster.nodes.values()
+    traffic = Traffic(a.port, 50)
+    c.kill()
+    command = [binary("warbler"), "cluster", "replace", "c", "d", "--yes", "--socket", a.socket]
+    replacement = context.cleanup.enter_context(subprocess.Popen(command, stdout=subprocess.PIPE, text=True))
+    context.cleanup.callback(replacement.kill)
+    token = next(match[1] for line in replacement.stdout if (match := re.search(r"--join (\S+)", line)))
+    d = cluster.make("d")
+    assert cluster.join(d, token).returncode == 0
+    if moment != "join":
+        cluster.nodes["d"] = d.launch()
+    if moment == "promotion":
+        cluster.wait_until(lambda status: "d" in _voters(status), a)
+    b.kill()
+    if moment == "join":
+        cluster.nodes["d"] = d.launch()
+    # Some partitions may still have a quorum.
+    end = now() + 8
+    eventually(lambda: now() > end, "the clients try to send")
+    committed = {one["partition"]: one["commit_index"] for one in a.status()["partitions"]}
+    a.kill(), d.kill()
+
+    assert traffic.history.acknowledged
+    assert not [entry for entry in committed.items() if not (_has_entry(b, *entry) or _has_entry(d, *entry))]

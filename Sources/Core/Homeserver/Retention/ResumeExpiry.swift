@@ -1,3 +1,4 @@
+import MatrixModel
 package import Primitives
 import Projections
 
@@ -12,11 +13,17 @@ package struct ResumeExpiry: CommandPayload {
     package init(from reader: inout ByteReader) throws(DecodeError) {}
 
     package static var isUrgent: Bool { true }
-    package var scopes: [ByteString] { [] }
+    package var scopes: [ByteString] { ["nodes"] }
     package var isAllowedOnLowDisk: Bool { true }
 
     package func decide(in decider: inout Decider, _ context: DecisionContext) throws -> Decision {
-        .append([.expiryPauseSet(ExpiryPauseSet(isPaused: false))], .done)
+        // The legal holds that the region has lost cannot be placed again yet.
+        guard try decider.rows.regionRecovery()?.phase ?? .complete == .complete else {
+            return .rejected(
+                .forbidden("A region is being recovered. Wait until that is complete.")
+            )
+        }
+        return .append([.expiryPauseSet(ExpiryPauseSet(isPaused: false))], .done)
     }
 }
 

@@ -14,29 +14,29 @@ extension AdminCommands {
 
     func removeNode(_ request: NodeRemoveRequest) throws(AdminFailure) -> NodeChangeResponse {
         guard !request.compromised else { return try removeCompromisedNode(request) }
-        let found = try removableNode(request)
-        let warning = removalWarning(without: found.id)
-        try submitRemoval(of: found)
-        return NodeChangeResponse(
-            name: found.name,
-            removed: true,
-            warning: warning,
-            nextStep: "If the node is running, wait until it has destroyed its keys and exited."
-        )
+        let leaving = try view.find(request.name, try view.clusterStatus())
+        return try holdingStopLease(for: leaving.id) { () throws(AdminFailure) in
+            let found = try prepareRemoval(request)
+            let warning = removalWarning(without: found.id)
+            try submitRemoval(of: found)
+            return NodeChangeResponse(
+                name: found.name,
+                removed: true,
+                warning: warning,
+                nextStep: "If the node is running, wait until it has destroyed its keys and exited."
+            )
+        }
     }
 
     /// Returns the member that `request` names, and throws if the cluster cannot do without it.
-    func removableNode(_ request: NodeRemoveRequest) throws(AdminFailure) -> ClusterView.KnownNode {
+    /// With `--single-node`, it also moves that member's votes to this node.
+    func prepareRemoval(_ request: NodeRemoveRequest) throws(AdminFailure) -> ClusterView.KnownNode
+    {
         let found = try view.find(request.name, try view.clusterStatus())
         let (status, obstacle) = try awaitVoters(without: found.id)
         let needsSingleVoter = obstacle == .secondVoter && request.singleNode
         if let obstacle, !needsSingleVoter { throw refusal(obstacle, toRemove: found) }
-        if !request.compromised {
-            try checkGoal(without: found, status)
-            // The holder of the stop lease relies on the votes of the other nodes.
-            try waiting { [node] in try await node.readBarrier([.control]) }
-            try view.checkStopLease(without: found.id, status)
-        }
+        if !request.compromised { try checkGoal(without: found, status) }
         if !request.force,
             let files = try view.filesBehind(without: found.id, status, isPermanent: true)
         {
@@ -62,10 +62,11 @@ extension AdminCommands {
 
     /// Returns how the removal of a node would weaken the cluster, or nil if only votes would move.
     func removalWarning(without leaving: NodeID) -> String? {
-        if let warning = placementWarning(without: leaving) { return warning }
-        guard node.cluster()?.nodes.count(where: { !$0.isRemoved && $0.id != leaving }) == 2
-        else { return nil }
-        return "Two nodes remain, and the server stops if either one fails. Add a third node."
+        let remaining = node.cluster()?.nodes.count { !$0.isRemoved && $0.id != leaving }
+        let two = "Two nodes remain, and the server stops if either one fails. Add a third node."
+        let warnings = [placementWarning(without: leaving), remaining == 2 ? two : nil]
+            .compactMap { $0 }
+        return warnings.isEmpty ? nil : warnings.joined(separator: " ")
     }
 
     /// Waits while voters are changing, and returns the last status and its obstacle.

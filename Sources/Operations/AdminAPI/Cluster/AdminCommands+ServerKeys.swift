@@ -159,7 +159,7 @@ extension AdminCommands {
         let name = row.description.name
         var warning: String?
         if !row.state.isRemoved {
-            let found = try removableNode(request)
+            let found = try prepareRemoval(request)
             warning = removalWarning(without: id)
             if !configuration.cluster.seeds.isEmpty, node.featureLevel >= .integrations {
                 // This ends the trust in the join secret, with which the node would join again.

@@ -1,8 +1,12 @@
 import AdminProtocol
 import ClusterService
+import Commands
 import GatewayCore
+import Glibc
 import Homeserver
 import MatrixModel
+import MultiRaft
+import Partitions
 import Primitives
 import Queries
 
@@ -29,6 +33,67 @@ extension AdminCommands {
         else { return ReleaseLeaseResponse(released: false) }
         _ = try submit(.setStopLease(SetStopLease(nil, replacing: lease)), to: .control)
         return ReleaseLeaseResponse(released: true)
+    }
+
+    /// Runs the removal of a node while that node holds the stop lease. The log thus orders the
+    /// removal with its checks against other removals, and against restarts that rely on the node.
+    func holdingStopLease<Value>(
+        for leaving: NodeID,
+        _ remove: () throws(AdminFailure) -> Value
+    ) throws(AdminFailure) -> Value {
+        // Without a quorum, the removal's own check explains the refusal.
+        guard try !view.clusterStatus().withoutQuorum.contains(.control),
+            try latestFeatureLevel() >= SetStopLease.introduced
+        else { return try remove() }
+        let (lease, previous) = try takeLease(toRemove: leaving)
+        // The lease of a removed node has no effect, so only a failure must release it.
+        do throws(AdminFailure) { return try remove() } catch {
+            try? swapStopLease(lease, for: previous)
+            throw error
+        }
+    }
+
+    /// The lifetime of a removal's lease, which covers all of its waits.
+    private static var removalMilliseconds: UInt64 { 120_000 }
+
+    /// Takes the stop lease, after waiting for a lease that is as short as that of a removal.
+    private func takeLease(
+        toRemove leaving: NodeID
+    ) throws(AdminFailure) -> (lease: StopLease, previous: StopLease?) {
+        let end = gateway.time.adding(milliseconds: Self.removalMilliseconds)
+        while true {
+            try waiting { [node] in try await node.readBarrier([.control]) }
+            let previous = try view.stopLease()
+            let expiry = gateway.time.adding(milliseconds: Self.removalMilliseconds)
+            let lease = StopLease(
+                node: leaving,
+                processStartedAt: .distantFuture,
+                expiresAt: expiry
+            )
+            do throws(AdminFailure) {
+                try view.checkStopLease(without: leaving, try view.clusterStatus())
+                try swapStopLease(previous, for: lease)
+                try waiting { [node] in try await node.readBarrier([.control]) }
+                return (lease, previous)
+            } catch {
+                try waiting { [node] in try await node.readBarrier([.control]) }
+                let current = try view.stopLease()
+                let isHeldBriefly = current.map { $0.node != leaving && $0.expiresAt <= expiry }
+                guard current != previous || isHeldBriefly == true, gateway.time < end else {
+                    throw error
+                }
+                usleep(250_000)
+            }
+        }
+    }
+
+    private func swapStopLease(_ old: StopLease?, for new: StopLease?) throws(AdminFailure) {
+        // The audit log has the removal itself.
+        _ = try AuditScope.recording(nil) {
+            Result { () throws(AdminFailure) in
+                try submit(.setStopLease(SetStopLease(new, replacing: old)), to: .control)
+            }
+        }.get()
     }
 
     /// Returns the feature level after a read barrier on the control partition.

@@ -42,7 +42,14 @@ package struct SetBackupPlan: CommandPayload {
                 .invalidParam("A backup target must be 1 to \(Self.targetBytesMax) characters long")
             )
         }
-        let others = try decider.rows.backupPlans().filter { $0.target != target }
+        let plans = try decider.rows.backupPlans()
+        // Another command has started a backup to the same storage since this one checked it.
+        for known in plans where known.plan.id == plan?.id {
+            guard known.target == target, known.plan.recipient == plan?.recipient else {
+                return .rejected(.changedMeanwhile)
+            }
+        }
+        let others = plans.filter { $0.target != target }
         guard plan == nil || others.count < Self.targetsMax else {
             return .rejected(
                 .limitReached(

@@ -106,6 +106,12 @@ package struct ChangeNode: CommandPayload {
                 )
             }
             fact.description = description
+            // A new address must not cancel a drain that began after its sender read the row.
+            if let known, known.description.name == description.name,
+                known.description.address != description.address
+            {
+                fact.state = known.state
+            }
             // Callers that publish an address do not know the labels, or have read older ones.
             if let known, !known.description.region.isEmpty {
                 fact.description.region = known.description.region
