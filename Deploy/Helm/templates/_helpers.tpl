@@ -60,3 +60,14 @@ app.kubernetes.io/managed-by: {{ .Release.Service }}
 {{- end -}}
 {{- mergeOverwrite (deepCopy .Values.config) $settings | toYaml -}}
 {{- end }}
+
+{{/* The specification of a data volume. */}}
+{{- define "warbler.claim" -}}
+accessModes: [ReadWriteOnce]
+{{- with .Values.persistence.storageClass }}
+storageClassName: {{ quote . }}
+{{- end }}
+resources:
+  requests:
+    storage: {{ .Values.persistence.size }}
+{{- end }}

@@ -158,8 +158,8 @@ spec:
     {{- end }}
 {{- end }}
 
-{{/* The fields that all containers share. It ends with the mounts, so that the caller can add one. */}}
-{{- define "warbler.container" -}}
+{{/* The image of a container, with its restrictions. */}}
+{{- define "warbler.image" -}}
 image: "{{ .Values.image.repository }}:{{ .Values.image.tag | default .Chart.AppVersion }}"
 imagePullPolicy: {{ .Values.image.pullPolicy }}
 terminationMessagePolicy: FallbackToLogsOnError
@@ -169,6 +169,11 @@ securityContext:
   capabilities: {drop: [ALL]}
 resources:
   {{- toYaml .Values.resources | nindent 2 }}
+{{- end }}
+
+{{/* The fields that the containers of a node share. It ends with the mounts, so that the caller can add one. */}}
+{{- define "warbler.container" -}}
+{{ include "warbler.image" . }}
 env:
   - name: POD_NAME
     valueFrom:

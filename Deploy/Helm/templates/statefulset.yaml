@@ -26,10 +26,4 @@ spec:
       metadata:
         name: data
       spec:
-        accessModes: [ReadWriteOnce]
-        {{- with .Values.persistence.storageClass }}
-        storageClassName: {{ quote . }}
-        {{- end }}
-        resources:
-          requests:
-            storage: {{ .Values.persistence.size }}
+        {{- include "warbler.claim" . | nindent 8 }}

@@ -63,7 +63,8 @@ struct Warblerd: ParsableCommand {
         name: .customLong("init"),
         help: """
             Initialise an empty data directory as a new server and exit. A directory that is \
-            already initialised is not changed.
+            already initialised is not changed. With `cluster.seeds`, run this once on the first \
+            seed, which may already be waiting for the other seeds.
             """
     )
     var initialise = false
@@ -189,7 +190,9 @@ struct Warblerd: ParsableCommand {
         do {
             let isServing = !initialise && (join ?? restore ?? offline) == nil
             try switchToOwnerOfData(loaded, isServing: isServing)
-            if initialise {
+            if initialise, !loaded.cluster.seeds.isEmpty {
+                try SeedBootstrap.permitCreation(loaded, mode)
+            } else if initialise {
                 try NodeFiles.claim(loaded, mode, initialises: true)
             } else if let join {
                 var cluster = JoinCluster(

@@ -25,9 +25,9 @@ extension ConfigurationSchema {
             \.cluster.seeds,
             """
             The addresses of all nodes, as HOST or HOST:PORT (default port 8449), for a cluster that
-            forms without commands. Use the same list on every node. A node with an empty data
-            directory joins the cluster of the other seeds. If all of them report that they are
-            empty too, the first seed creates the cluster. A node that you delete from the list is
+            forms without join tokens. Use the same list on every node. A node with an empty data
+            directory joins the cluster of the other seeds. To create a new server, run
+            `warblerd --init` once on the first seed. A node that you delete from the list is
             removed from the cluster once it is stopped. Running nodes reread the list within 5
             seconds. With an empty list, you add nodes with join tokens instead.
             """

@@ -17,7 +17,7 @@ from harness.seeds import SeededCluster, wait_until_not_ready
 def _await_waiting(node, reason):
     """Waits until the node waits for its seeds for this reason, and checks that it created no server."""
     assert "waiting_for_seeds" in wait_until_not_ready(node, reason)
-    assert not (node.data / "identity").exists()
+    assert not (node.data / "log").exists()
 
 
 @pytest.mark.ci
@@ -39,6 +39,20 @@ def test_seeds_form_one_cluster_and_an_emptied_first_seed_rejoins_it(context):
     a.wait_ready()
     assert "@anna:" in a.cli("user", "list").stdout
     cluster.await_members(3)
+
+
+@pytest.mark.timeout(120)
+def test_empty_seeds_create_a_server_only_after_a_command(context):
+    cluster = SeededCluster(context, "abc", is_new=False)
+    for _ in "new volumes", "volumes that are not mounted":
+        for node in cluster.nodes.values():
+            node.launch()
+        for node in cluster.nodes.values():
+            _await_waiting(node, "check that their volumes are mounted")
+        cluster.permit_creation()
+        cluster.await_members(3)
+        for name in "abc":
+            cluster.wipe(name)
 
 
 @pytest.mark.timeout(120)

@@ -2,20 +2,28 @@
 
 import secrets
 import shutil
+import subprocess
 
 from .cluster import Cluster
 from .eventually import eventually
-from .node import free_port
+from .node import binary, free_port
 
 
 class SeededCluster(Cluster):
-    """Configured nodes that are not started. No command creates or joins the cluster."""
+    """Configured nodes that are not started. With `is_new`, the first seed may create the cluster."""
 
-    def __init__(self, context, names):
+    def __init__(self, context, names, is_new=True):
         self.context, self.has_service_manager = context, False
         self.secret = secrets.token_hex(32)
         self.nodes, self.addresses = {}, {}
         self.list_seeds(names)
+        if is_new:
+            self.permit_creation()
+
+    def permit_creation(self):
+        """Runs `warblerd --init` on the first seed."""
+        command = [binary("warblerd"), "--config", next(iter(self.nodes.values())).config, "--init"]
+        subprocess.run(command, check=True, capture_output=True)
 
     def list_seeds(self, names):
         """Makes these nodes the seeds in the configuration of each of them."""

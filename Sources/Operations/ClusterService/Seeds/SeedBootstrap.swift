@@ -11,8 +11,9 @@ import Primitives
 
 /// The startup step that gives a node without data its cluster.
 ///
-/// The node joins any seed that belongs to a cluster. The first seed creates a cluster only if every
-/// other seed answers that it is empty, because a silent seed may hold the real data.
+/// The node joins any seed that belongs to a cluster. The first seed creates a cluster only after
+/// `warblerd --init`, because empty volumes may be unmounted ones, and only if every other seed
+/// answers that it is empty, because a silent seed may hold the real data.
 package struct SeedBootstrap {
     private static var retryMicroseconds: UInt32 { 500_000 }
 
@@ -33,6 +34,13 @@ package struct SeedBootstrap {
         self.mode = mode
         self.health = health
         self.logger = logger
+    }
+
+    /// Lets the first seed create a cluster. It takes no lock, because the node may be waiting.
+    package static func permitCreation(_ configuration: Configuration, _ mode: StoreMode) throws {
+        let directory = configuration.data.directory
+        try NodeFiles.createDirectory(directory)
+        try DataDirectoryIdentity(configuration, mode).check(in: directory) { _ in }
     }
 
     /// Blocks until the node has joined or created a cluster. The data directory must be locked.
@@ -79,7 +87,9 @@ package struct SeedBootstrap {
             case .unknown(let problem): problems.append("\(address) \(problem)")
             }
         }
-        let mayCreate = isNew && problems.isEmpty && seeds.addresses.first == seeds.own
+        let mayCreate =
+            isNew && problems.isEmpty && seeds.addresses.first == seeds.own
+            && (try? DataDirectoryIdentity.read(in: directory)) != nil
         // Other seeds query this node while it waits. The random delay keeps two nodes from closing
         // their ports in step.
         if members.isEmpty, !mayCreate {
@@ -89,10 +99,11 @@ package struct SeedBootstrap {
         guard members.isEmpty else { return try join(through: members, seeds) }
         guard mayCreate else {
             return problems.isEmpty
-                ? "no seed belongs to a cluster yet; only an empty first seed creates one"
+                ? "all seeds are empty; if they should have data, check that their volumes are "
+                    + "mounted; to create a new server, run `warblerd --init` with the same "
+                    + "configuration on the first seed, \(seeds.addresses[0])"
                 : problems.joined(separator: "; ")
         }
-        try DataDirectoryIdentity(configuration, mode).check(in: directory) { _ in }
         logger.log(.notice, "creating a new cluster; all seeds are empty")
         return nil
     }
