@@ -19,6 +19,7 @@ package final class MediaLibrary: Sendable {
     private let store = Shared<(any OffloadedBlobs)?>(nil)
     private let isQuorum: @Sendable (PartitionID, Set<NodeID>) -> Bool
     private let hasSpace: @Sendable () -> Bool
+    private let nodesWithSpace: @Sendable () -> Set<NodeID>
 
     private static let threads = max(4, ProcessResources.cores / 2)
 
@@ -26,19 +27,22 @@ package final class MediaLibrary: Sendable {
     ///
     /// - Parameter thumbnails: Creates thumbnails on demand.
     /// - Parameter isQuorum: Returns whether the nodes are a majority of a partition's voters.
-    /// - Parameter hasSpace: Returns whether this node has disk space for files.
+    /// - Parameter hasSpace: Returns whether this node has disk space for new files.
+    /// - Parameter nodesWithSpace: Returns the nodes that are not known to lack that space.
     package init(
         _ directory: BlobDirectory,
         _ exchange: BlobExchange,
         _ thumbnails: Thumbnailer,
         isQuorum: @escaping @Sendable (PartitionID, Set<NodeID>) -> Bool,
-        hasSpace: @escaping @Sendable () -> Bool = { true }
+        hasSpace: @escaping @Sendable () -> Bool = { true },
+        nodesWithSpace: @escaping @Sendable () -> Set<NodeID> = { [] }
     ) {
         self.directory = directory
         self.exchange = exchange
         self.thumbnails = thumbnails
         self.isQuorum = isQuorum
         self.hasSpace = hasSpace
+        self.nodesWithSpace = nodesWithSpace
         pool = WorkerPool(name: "files", threads: Self.threads)
     }
 
@@ -55,6 +59,11 @@ package final class MediaLibrary: Sendable {
     /// started when there was space for only one.
     package func checkSpace() throws(BlobError) {
         guard hasSpace() else { throw .full }
+    }
+
+    /// Throws unless a majority of a partition's voters have space for a new file.
+    package func checkSpace(ofVotersIn partition: PartitionID) throws(BlobError) {
+        guard isQuorum(partition, nodesWithSpace()) else { throw .full }
     }
 
     /// Starts a file that is encrypted with `key`. The key must not encrypt anything else.

@@ -37,6 +37,8 @@ package final class Thumbnailer: Sendable {
     private static let waitingMax = 500
     private static let perUserMax = 100
     private static let cacheBytesMax = 1 << 30
+    /// The size of the cache on a nearly full disk.
+    private static let cacheBytesMin = 16 << 20
     /// The minimum size charged to the cache, because even a tiny file uses a block and an inode.
     private static let countedBytesMin = 16 << 10
 
@@ -67,6 +69,7 @@ package final class Thumbnailer: Sendable {
 
     private let directory: BlobDirectory
     private let key: SecretKey
+    private let hasSpace: @Sendable () -> Bool
     private let state = Mutex(State())
     private let failures = ExpiringCache<CacheKey, Failure>(costMax: failuresMax)
     private let jobs = SharedJobs<CacheKey, Result<CacheEntry, Failure>>(
@@ -82,11 +85,14 @@ package final class Thumbnailer: Sendable {
     ///   no longer be decrypted.
     /// - Parameter key: A newly generated key.
     /// - Parameter secrets: Files and directories that the decoder must not be able to read.
+    /// - Parameter hasSpace: Returns whether the cache may grow.
     package init(
         in directory: BlobDirectory,
         under key: SecretKey,
-        protecting secrets: [String] = []
+        protecting secrets: [String] = [],
+        hasSpace: @escaping @Sendable () -> Bool = { true }
     ) {
+        self.hasSpace = hasSpace
         switch Result(catching: { try ImageDecoder(protecting: secrets) }) {
         case .success(let decoder?): status = .sandboxed(decoder)
         case .success(nil): status = .notInstalled
@@ -184,19 +190,21 @@ package final class Thumbnailer: Sendable {
     }
 
     private func insert(_ cached: CacheEntry, for cacheKey: CacheKey) {
+        let limit = hasSpace() ? Self.cacheBytesMax : Self.cacheBytesMin
         let old = state.withLock { state in
+            let old = state.bytes > limit ? Self.evictLeastRecentlyUsed(&state, limit) : []
             state.cached[cacheKey] = cached
             state.bytes += cached.bytes
-            return state.bytes > Self.cacheBytesMax ? Self.evictLeastRecentlyUsed(&state) : []
+            return old
         }
         for cached in old { directory.remove(cached.file) }
     }
 
     /// Evicts the least recently used entries until a tenth of the cache is free.
-    private static func evictLeastRecentlyUsed(_ state: inout State) -> [CacheEntry] {
+    private static func evictLeastRecentlyUsed(_ state: inout State, _ limit: Int) -> [CacheEntry] {
         var dropped: [CacheEntry] = []
         for (cacheKey, cached) in state.cached.sorted(by: { $0.value.usedAt < $1.value.usedAt }) {
-            guard state.bytes > cacheBytesMax / 10 * 9 else { break }
+            guard state.bytes > limit / 10 * 9 else { break }
             state.cached[cacheKey] = nil
             state.bytes -= cached.bytes
             dropped.append(cached)

@@ -71,6 +71,7 @@ package final class PushService: @unchecked Sendable {
     /// The number of consecutive failures to load each user's pushers.
     private var loadFailures: [UserID: Int] = [:]
     private var limiter = RequestLimiter()
+    private var outages = GatewayOutages()
     private var isStopped = false
     private var serials: UInt64 = 0
 
@@ -115,6 +116,9 @@ package final class PushService: @unchecked Sendable {
     package var requests: Int { sent.load(ordering: .relaxed) }
     /// The number of those requests that failed.
     package var failures: Int { failed.load(ordering: .relaxed) }
+
+    /// Whether a gateway has stopped responding to this node. It blocks.
+    package var hasOutage: Bool { queue.sync { outages.hasOutage } }
 
     // MARK: Sessions
 
@@ -509,6 +513,7 @@ package final class PushService: @unchecked Sendable {
         client.post(body, to: configuration.url) { [self] result in
             queue.async { [self] in
                 limiter.end(request)
+                outages.record(request, hasResponse: (try? result.get()) != nil)
                 while let next = limiter.dequeue(after: request) {
                     release(next.user, next.id, next.serial)
                 }

@@ -29,7 +29,7 @@ extension AlertKind {
             AlertDefinition(
                 title: "Node degraded",
                 severity: .warning, source: .cluster, target: .node, holdMinutes: 1,
-                condition: "The node is running, but cannot serve clients as well as its peers.",
+                condition: "The node is slower than its peers, or cannot use a directory or service.",
                 remedy: """
                     Correct the cause on that node, and do not stop another node. The node returns \
                     to service by itself.
@@ -119,7 +119,7 @@ extension AlertKind {
             AlertDefinition(
                 title: "Disk will be full soon",
                 severity: .warning, source: .node, target: .node, holdMinutes: 5,
-                condition: "The disk will be full within days, or is too full for uploads.",
+                condition: "The disk will be full within days.",
                 remedy: "Enlarge the disk, add a larger node, or shorten the retention.",
                 rules: [
                     PrometheusRule(
@@ -141,7 +141,8 @@ extension AlertKind {
                 title: "Disk filling",
                 severity: .warning, source: .cluster, target: .node, holdMinutes: 1,
                 condition: """
-                    Less than 10% of the disk is free. Critical below `storage.reserve_low_bytes`.
+                    Less than 10% of the disk is free, or too little for uploads. Critical below \
+                    `storage.reserve_low_bytes`.
                     """,
                 remedy: "Free or add space on the file system of the data directory.",
                 rules: [

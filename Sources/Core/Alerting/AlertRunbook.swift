@@ -23,8 +23,8 @@ enum Runbook {
 
         1. Run `warbler cluster status` on another node to see the cause.
         2. For a slow disk, continue as for WarblerSlowDisk. For a stalled process, check the CPU \
-        limit and swapping. For a slow network, look for packet loss. Other causes have their own \
-        alerts.
+        limit and swapping. For a slow network, look for packet loss. For a directory or a \
+        service, `warbler status` on the node names the resource. Other causes have their own alerts.
 
         The node returns to service by itself.
         """

@@ -9,6 +9,8 @@ package struct NodeFacts: Sendable {
     package var isInWorkingRegion = false
     /// Whether the free disk space is below the reserve.
     package var isBelowReserve = false
+    /// Whether the free disk space is too low for uploads.
+    package var refusesUploads = false
     /// The space on the file system of the data directory, or nil if the node has not reported.
     package var disk: (freeBytes: UInt64, totalBytes: UInt64)?
     /// The end of the TLS certificate's validity, or nil without a certificate.
@@ -18,6 +20,8 @@ package struct NodeFacts: Sendable {
     package var auditDivergence: String?
     /// The reason why the node cannot serve, such as "its disk is slow".
     package var degradation: String?
+    /// The reason that the node gave when it exited, such as "its storage failed".
+    package var exitReason: String?
 
     /// Creates the state of a running node that has not reported.
     package init(name: String) { self.name = name }
@@ -62,7 +66,8 @@ extension AlertObservation {
                 if hasQuorum != true, 2 * down.count >= nodes.count, !node.isInWorkingRegion {
                     skip(.nodeDown, name)
                 } else {
-                    add(.nodeDown, name, "Node \(name) is unreachable.")
+                    let reason = node.exitReason.map { " It stopped because \($0)." } ?? ""
+                    add(.nodeDown, name, "Node \(name) is unreachable." + reason)
                 }
                 continue
             }
@@ -93,13 +98,16 @@ extension AlertObservation {
         }
         let percent = disk.freeBytes / (disk.totalBytes / 100)
         let limit = isFiring ? Self.freePercentToResolve : Self.freePercentMin
-        guard node.isBelowReserve || percent < limit else { return }
+        guard node.isBelowReserve || node.refusesUploads || percent < limit else { return }
+        let effect =
+            node.isBelowReserve
+            ? ", which is below the reserve." : node.refusesUploads ? ", and rejects uploads." : "."
         add(
             .diskFilling,
             node.name,
             isCritical: node.isBelowReserve,
             "Node \(node.name) has \(disk.freeBytes >> 20) MiB of free disk space (\(percent)%)"
-                + (node.isBelowReserve ? ", which is below the reserve." : ".")
+                + effect
         )
     }
 

@@ -11,21 +11,34 @@ package struct LocalAlerts: PeerPayload {
     package func mayComeFrom(_ node: NodeID) -> Bool { true }
 
     private static let kindsMax = 64
+    private static let probePrefix = "probe/"
 
-    /// The evidence by the name of the kind. A receiver ignores the kinds of a newer release.
+    /// The evidence by the name of the kind, or by `probePrefix` and the name of a resource. A
+    /// receiver ignores the names that it does not know.
     private var evidence: [ByteString: String] = [:]
 
     /// Creates the message from the evidence of each problem that exists.
-    package init(_ problems: [AlertKind: String]) {
+    ///
+    /// - Parameter failedProbes: The names of the resources that the node cannot use.
+    package init(_ problems: [AlertKind: String], failedProbes: [String] = []) {
         for (kind, text) in problems {
             evidence[ByteString(kind.rawValue)] = shortened(
                 text,
                 bytesMax: AlertRecord.evidenceBytesMax
             )
         }
+        for name in failedProbes.prefix(Self.kindsMax - evidence.count) {
+            evidence[ByteString(Self.probePrefix + name)] = ""
+        }
     }
 
-    fileprivate subscript(kind: AlertKind) -> String? { evidence[ByteString(kind.rawValue)] }
+    /// The evidence of one kind. For `nodeDegraded` and `nodeDown`, it is a clause with the cause.
+    package subscript(kind: AlertKind) -> String? { evidence[ByteString(kind.rawValue)] }
+
+    /// Returns whether the node cannot use a resource.
+    package func hasFailedProbe(_ name: String) -> Bool {
+        evidence[ByteString(Self.probePrefix + name)] != nil
+    }
 
     package func encode(into writer: inout ByteWriter) { writer.texts(evidence) }
 

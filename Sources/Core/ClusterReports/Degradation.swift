@@ -1,6 +1,8 @@
 /// A problem that keeps a running node from serving its clients well, from the mildest to the most
 /// severe. The raw value is the problem's bit in a `ServingReport`.
 package enum Degradation: UInt8, Sendable, CaseIterable {
+    /// An outside service or a log destination fails here, and works on most other nodes.
+    case failingService = 128
     case outOfSpace = 1
     case faultyReplica = 2
     /// This problem ranks below the following ones, because a slow leader also causes it on the
@@ -9,6 +11,8 @@ package enum Degradation: UInt8, Sendable, CaseIterable {
     case slowNetwork = 8
     case stalledProcess = 16
     case slowDisk = 32
+    /// A directory fails here, and works on most other nodes.
+    case failingDirectory = 64
 
     /// The name in `/readyz`, in the cluster status and in the metrics.
     package var name: String {
@@ -19,6 +23,8 @@ package enum Degradation: UInt8, Sendable, CaseIterable {
         case .slowNetwork: "slow_network"
         case .stalledProcess: "stalled_process"
         case .slowDisk: "slow_disk"
+        case .failingService: "failing_service"
+        case .failingDirectory: "failing_directory"
         }
     }
 
@@ -34,6 +40,8 @@ package enum Degradation: UInt8, Sendable, CaseIterable {
         case .slowNetwork: "its network is slow or loses packets"
         case .stalledProcess: "its process stalls"
         case .slowDisk: "its disk is slow"
+        case .failingService: "it cannot use a service that its peers can use"
+        case .failingDirectory: "it cannot use one of its directories"
         }
     }
 
@@ -46,6 +54,8 @@ package enum Degradation: UInt8, Sendable, CaseIterable {
         case .slowNetwork: "Check the node's network connection."
         case .stalledProcess: "Check the node's CPU limits and memory."
         case .slowDisk: "Check the disk, or replace the node."
+        case .failingService, .failingDirectory:
+            "Run `warbler status` on the node to see which one, and repair it."
         }
     }
 }

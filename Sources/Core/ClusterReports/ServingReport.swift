@@ -14,8 +14,7 @@ package struct ServingReport: PeerPayload {
     package var isAvailable: Bool
     /// Whether the node's last probe found its data recent enough to verify sessions.
     package var isCurrent: Bool
-    /// The bits of the node's problems. A node with a lower value serves better, and the problems
-    /// that two nodes share do not affect their order.
+    /// The bits of the node's problems.
     private(set) var severity: UInt8
 
     package init(isAvailable: Bool, isCurrent: Bool, problems: [Degradation]) {

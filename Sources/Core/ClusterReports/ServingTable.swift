@@ -69,7 +69,7 @@ package struct ServingTable: Sendable {
     /// Returns the most severe problem that makes `node` serve worse than `other`, or nil if it
     /// serves at least as well.
     package func degradation(of node: NodeID, comparedWith other: NodeID) -> Degradation? {
-        guard severity(of: node) > severity(of: other) else { return nil }
+        guard rank(of: node) > rank(of: other) else { return nil }
         return problems(of: node).last { severity(of: other) & $0.rawValue == 0 }
     }
 
@@ -82,12 +82,24 @@ package struct ServingTable: Sendable {
         among isAlternative: (NodeID) -> Bool = { _ in true }
     ) -> Degradation? {
         let available = reports.keys.filter { isAlternative($0) && isAvailable($0, now: now) }
-        let best = available.min { severity(of: $0) < severity(of: $1) }
+        let best = available.min { rank(of: $0) < rank(of: $1) }
         let cause = best.flatMap { degradation(of: node, comparedWith: $0) }
         guard cause == .outOfSpace else { return cause }
         // The load balancer does not know the first larger nodes that join a full cluster yet.
         let full = available.count { problems(of: $0).contains(.outOfSpace) }
         return 2 * full < available.count ? cause : nil
+    }
+
+    /// Returns a number that is lower for a node that serves better. The problems that two nodes
+    /// share do not affect their order. The highest bit stands for the mildest problem.
+    private func rank(of node: NodeID) -> UInt8 {
+        severity(of: node) << 1 | severity(of: node) >> 7
+    }
+
+    /// The nodes that cannot use a directory or a service that most nodes can use.
+    package var nodesWithFailedProbes: Set<NodeID> {
+        let bits = Degradation.failingService.rawValue | Degradation.failingDirectory.rawValue
+        return Set(reports.keys.filter { severity(of: $0) & bits != 0 })
     }
 
     private func severity(of node: NodeID) -> UInt8 {

@@ -70,7 +70,13 @@ package final class TLSSender: Sendable {
     /// `bytes` is empty.
     package func send(_ bytes: [UInt8]) throws {
         guard channel.isActive else { throw reason }
-        guard !bytes.isEmpty else { return }
+        if !bytes.isEmpty { try write(bytes) }
+    }
+
+    /// Returns once the server has completed the TLS handshake.
+    package func awaitHandshake() throws { try write([]) }
+
+    private func write(_ bytes: [UInt8]) throws {
         let deadline = channel.eventLoop.scheduleTask(in: .seconds(Int64(Self.timeoutSeconds))) {
             [channel] in channel.close(promise: nil)
         }

@@ -286,6 +286,8 @@ package struct CommandContext {
         status.cluster = try? dispatcher.view.withLock { $0 }?.summary()
         let alerts = dispatcher.alerts.firing(withDetections: role.has(.readSecurity))
         status.alerts = alerts.isEmpty ? nil : alerts
+        let failures = dispatcher.alerts.probes.failures
+        status.failedProbes = failures.isEmpty ? nil : failures
         return status
     }
 

@@ -61,6 +61,14 @@ package final class AuditService: @unchecked Sendable {
         syslog = SyslogShipper(configuration.audit, node, commands, leads: leads, logger)
     }
 
+    /// Returns whether forwarding fails, for the syslog receiver if there is one.
+    package func syslogReceivers() throws -> [String: Bool] {
+        try (syslog?.status()).map { [$0.receiver: $0.error != nil] } ?? [:]
+    }
+
+    /// Throws or blocks if this node cannot connect to the syslog receiver.
+    package func checkSyslogReceiver() throws { try syslog?.checkReceiver() }
+
     /// Records the node's start and returns the service's jobs. Call this before serving requests.
     /// If the audit log is unavailable, the node still serves and a job records the start later.
     package func start() -> [Job] {

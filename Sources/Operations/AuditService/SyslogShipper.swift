@@ -84,6 +84,8 @@ final class SyslogShipper: @unchecked Sendable {
         )
     }
 
+    func checkReceiver() throws { try TLSSender(settings).awaitHandshake() }
+
     func delivered() throws -> UInt64 {
         try metadata(deliveredMetadataName).flatMap { UInt64($0) } ?? 0
     }

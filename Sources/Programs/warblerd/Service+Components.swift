@@ -40,13 +40,14 @@ extension Service {
             of: node.number,
             mediaDirectory,
             others: { cluster.reachable.filter(\.isUp).map(\.node) },
-            hasSpace: { disk.level != .critical },
+            hasSpace: { disk.hasSpaceForCopies },
             send: { cluster.send($0, to: $1) }
         )
         let thumbnails = Thumbnailer(
             in: thumbnailDirectory,
             under: SecretKey(drawnBy: Entropy.bytes),
-            protecting: configuration.secretPaths
+            protecting: configuration.secretPaths,
+            hasSpace: { disk.hasSpaceForCopies }
         )
         SecurityStatus(configuration, thumbnails: thumbnails.status).logWarnings(to: logger)
         let replicator = BlobReplicator(
@@ -54,6 +55,7 @@ extension Service {
             mediaDirectory,
             exchange,
             others: { cluster.reachable },
+            fullNodes: { [reports = view.reports] in reports.nodesWithoutSpaceForUploads(disk) },
             broadcast: { cluster.broadcast($0) },
             thumbnails,
             disk,

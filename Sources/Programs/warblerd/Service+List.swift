@@ -90,6 +90,8 @@ extension Service {
         let seeds = SeedMembership(core.view, core.replicator, health, logger, reread: reread)
         let egress = EgressClient(EgressClient.Settings(configuration))
         let delivery = makeDelivery(core, egress)
+        alerts.probes.add(localProbes(core) + serviceProbes(core, backups.mediaStore, revalidation))
+        alerts.probes.add(receiverProbes(core, backups.shipper, audit, pushing, egress))
 
         var services = ServiceList(jobs)
         addCore(core, frontend, to: &services)
@@ -150,7 +152,9 @@ extension Service {
         services.add(stop: core.keyRings.thread.stop)
         services.add(running: core.monitorJobs)
         services.add(start: core.maintenance.start)
-        let serving = ServingMonitor(core.view, health, core.disk, frontend.server, logger)
+        let serving = ServingMonitor(core.view, health, core.disk, frontend.server, logger) {
+            [probes = alerts.probes] in probes.degradations
+        }
         services.add(start: serving.start)
         services.add(start: { [metrics] in
             core.view.reports.start(

@@ -103,8 +103,7 @@ final class Service: Sendable {
             // A recovery restarts the node from a command whose response is still to be sent.
             adminServer.withLock { $0 }?.stop()
             RecoveredDirectory.restartIfPending(in: directory)
-            LogQueue.flush()
-            _exit(0)
+            LogQueue.exit(status: 0)
         }
         metrics.registerProcess(version: BuildInfo.version)
         metrics.gauge(.ready) { health.isReady ? 1 : 0 }
@@ -123,16 +122,22 @@ final class Service: Sendable {
         try FenceMarker.checkIsAbsent(in: configuration.data.directory)
         let (frontend, admin) = try listeners ?? listen(signals)
         logSizes(of: frontend.server.settings)
+        // This releases the ballast of a full disk, because opening the databases needs space.
+        let disk = DiskReserve(configuration, keepsBallast: true)
         let files = try openFiles()
         notifier.reportStarted()
         if let marker = try LossMarker.read(in: directory) {
-            return try completeAcceptedLoss(marker, files)
+            return try completeAcceptedLoss(marker, files, disk)
         }
-        try serve(files, frontend, admin, signals)
+        try serve(files, disk, frontend, admin, signals)
     }
 
     /// Runs the recovery that follows `warbler log accept-loss`. The process then restarts.
-    private func completeAcceptedLoss(_ marker: LossMarker, _ files: NodeFiles) throws {
+    private func completeAcceptedLoss(
+        _ marker: LossMarker,
+        _ files: NodeFiles,
+        _ disk: DiskReserve
+    ) throws {
         logger.log(
             .notice,
             "recovering after an accepted loss; peers are not contacted",
@@ -140,7 +145,7 @@ final class Service: Sendable {
         )
         // The lost entries may have removed a peer.
         let (view, keyRings, monitorJobs, alertJobs) =
-            try startCluster(files, ChangeFeed { _ in }, connectsToPeers: false)
+            try startCluster(files, disk, ChangeFeed { _ in }, connectsToPeers: false)
         jobs.stop(monitorJobs + alertJobs)
         // A key erasure could destroy a wrap key that the copy still needs.
         keyRings.thread.stop()
@@ -198,8 +203,13 @@ final class Service: Sendable {
                 [.code: code, .reason: reason]
             )
         }
-        LogQueue.flush()
-        _exit(failure.exitStatus)
+        if let view = clusterView.withLock({ $0 }) {
+            // Only these messages are known to contain nothing but a path and a system error.
+            let isShown = [ErrorCode.diskIO, .diskFull, .diskStalled].contains(failure.code)
+            alerts.announceExit("of " + (isShown ? failure.description : "\(failure.code)"), view)
+            usleep(100_000)
+        }
+        LogQueue.exit(status: failure.exitStatus)
     }
 
     private typealias Listeners = (frontend: HTTPFrontend, admin: AdminSocketServer)
@@ -237,11 +247,12 @@ final class Service: Sendable {
 
     private func serve(
         _ files: NodeFiles,
+        _ disk: DiskReserve,
         _ frontend: HTTPFrontend,
         _ admin: AdminSocketServer,
         _ signals: Signals
     ) throws {
-        try makeServiceList(startCore(files), frontend, admin).run {
+        try makeServiceList(startCore(files, disk), frontend, admin).run {
             signals.serve()
             health.remove(.replaying)
             logger.log(.info, "ready", [.version: LogValue(BuildInfo.version)])
@@ -256,7 +267,7 @@ final class Service: Sendable {
 
     /// Starts the partitions, which can wait for other nodes, and creates the components on which
     /// the services depend.
-    private func startCore(_ files: NodeFiles) throws -> Core {
+    private func startCore(_ files: NodeFiles, _ disk: DiskReserve) throws -> Core {
         let previewer = try URLPreviewer.start(configuration, EgressPolicy(configuration.outbound))
         // The gateway's request threads, which also run woken sync requests.
         let pool = WorkerPool(
@@ -266,9 +277,8 @@ final class Service: Sendable {
         )
         let background = BackgroundPolicy(wakesPerSecond: 50 * ProcessResources.cores)
         let feed = ChangeFeed(background: background) { batch in pool.submit(all: batch) }
-        let (view, keyRings, monitorJobs, alertJobs) = try startCluster(files, feed)
+        let (view, keyRings, monitorJobs, alertJobs) = try startCluster(files, disk, feed)
         let node = view.node
-        let disk = DiskReserve(configuration)
         let (replicator, fileRestorer) = try makeReplicator(view, disk)
         let gateway = makeGateway(node, feed, pool)
         let accounts = AccountService(gateway, media: replicator.library)
@@ -277,8 +287,6 @@ final class Service: Sendable {
         let maintenance = NodeMaintenance(
             node: node,
             feed: feed,
-            disk: disk,
-            reports: view.reports,
             health: health,
             rotation: rotation,
             seal: files.keyRings.seal,
@@ -310,6 +318,7 @@ final class Service: Sendable {
     /// the node waits for its peers.
     private func startCluster(
         _ files: NodeFiles,
+        _ disk: DiskReserve,
         _ feed: ChangeFeed,
         connectsToPeers: Bool = true
     ) throws -> (ClusterView, ClusterKeyRingService, monitorJobs: [Job], alertJobs: [Job]) {
@@ -326,7 +335,7 @@ final class Service: Sendable {
         let node = makeNode(files, feed, cluster)
         // The start itself handles a corrupt state store.
         if (try? node.needsSecondGeneration()) == true,
-            let shortage = try DiskReserve(configuration).shortage(forCopyOf: ["state"])
+            let shortage = try disk.shortage(forCopyOf: ["state"])
         {
             throw StartFailure(
                 .diskLow,
@@ -345,7 +354,8 @@ final class Service: Sendable {
             auditMonitor: AuditDivergenceMonitor(cluster)
         )
         if connectsToPeers { try cluster.connect(node, joins: admission) }
-        let monitors = startMonitors(view, files)
+        let monitors =
+            startMonitors(view, files) + [SpaceMonitor(view, disk, health, logger).start()]
         let alertJobs = alerts.start(view, health)
         jobs.start(monitors + alertJobs)
         try startNode(view, files, feed)

@@ -3,6 +3,9 @@ package import MatrixModel
 /// A blocking client for the admin socket. Each call opens a connection, sends one request, reports
 /// progress and returns the result.
 package struct AdminClient: Sendable {
+    /// The size of the largest request that a node reads.
+    package static let requestBytesMax = 16 << 20
+
     package let socketPath: String
     /// The longest silence of the node before a call fails, or nil to wait without a limit.
     private let timeoutSeconds: Int?
@@ -28,6 +31,12 @@ package struct AdminClient: Sendable {
         _ request: AdminRequest,
         progress: (JSONValue) -> Void = { _ in }
     ) throws(Problem) -> JSONValue {
+        let message = request.line
+        guard message.utf8.count <= Self.requestBytesMax else {
+            let text =
+                "The request has more than \(Self.requestBytesMax >> 20) MiB. Nothing was sent."
+            throw .refused(.badArgument(text))
+        }
         let socket: UnixSocket
         do throws(SocketError) {
             socket = try UnixSocket.connect(to: socketPath)
@@ -36,7 +45,7 @@ package struct AdminClient: Sendable {
         }
         if let timeoutSeconds { socket.setTimeout(seconds: timeoutSeconds) }
         do throws(SocketError) {
-            try socket.send(request.line, passing: request.passedFile)
+            try socket.send(message, passing: request.passedFile)
         } catch {
             throw .interrupted(error.description)
         }

@@ -119,7 +119,7 @@ package struct LineReader {
     private var buffer: [UInt8] = []
     private var file: PassedFile?
 
-    package init(_ socket: UnixSocket, lineBytesMax: Int = 16 << 20) {
+    package init(_ socket: UnixSocket, lineBytesMax: Int = AdminClient.requestBytesMax) {
         self.socket = socket
         self.lineBytesMax = lineBytesMax
     }

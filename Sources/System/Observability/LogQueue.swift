@@ -1,4 +1,5 @@
 import Glibc
+import Logging
 import Platform
 import Primitives
 import Synchronization
@@ -24,7 +25,22 @@ package enum LogQueue {
         atexit { LogQueue.flush() }
     }
 
-    /// Waits for up to a second until all lines are written. Call this before `_exit` and `execv`.
+    /// Ends the process without running its exit handlers, after the queued lines are written.
+    package static func exit(status: Int32) -> Never {
+        flush()
+        _exit(status)
+    }
+
+    /// Writes a warning that has no logger of its own: to the server log in a running node, and to
+    /// standard error in a single operation.
+    package static func warn(_ message: StaticString, _ text: String) {
+        guard writer.withLock({ $0 != nil }) else {
+            return LogSink.standardError.write(line: text + "\n", level: .warning)
+        }
+        Logger(label: "warblerd").log(.warning, message, [.reason: LogValue(text)])
+    }
+
+    /// Waits for up to a second until all lines are written. Call this before `execv`.
     package static func flush() {
         let end = MonotonicTime.now.adding(milliseconds: flushMilliseconds)
         while unwritten.load(ordering: .acquiring) > 0, MonotonicTime.now < end { usleep(1_000) }

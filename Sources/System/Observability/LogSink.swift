@@ -1,5 +1,6 @@
 import Glibc
 package import Logging
+package import Platform
 import Synchronization
 
 /// A destination of log lines.
@@ -18,8 +19,9 @@ package final class LogSink: LogDestination {
     /// Whether the lines go to the systemd journal, which reads a priority from each line.
     private let isJournal: Bool
     private let descriptor: Int32
-    /// Held during a write, which may block. No thread that serves requests takes it.
-    private let writing = Mutex(())
+    /// The rest of the last line if its write has failed. The lock is held during a write, which may
+    /// block, so no thread that serves requests takes it.
+    private let unwritten = Mutex<[UInt8]>([])
 
     package static let standardError = LogSink()
 
@@ -77,20 +79,30 @@ package final class LogSink: LogDestination {
         func write(line: String, level: Logger.Level) { sink.writeNow(line: line, level: level) }
     }
 
+    /// Blocks while a write hangs, and throws while writes fail.
+    package func probe() throws(SystemFailure) {
+        let code = unwritten.withLock { write(&$0) }
+        if code != 0 { throw SystemFailure("write", path ?? "standard error", code: code) }
+    }
+
     /// Writes one line. Errors are ignored, because a logging failure must not stop the server.
     private func writeNow(line: String, level: Logger.Level) {
         let bytes = Array((isJournal ? "<\(Self.priority(of: level))>" + line : line).utf8)
-        writing.withLock { _ in
-            var sent = 0
-            while sent < bytes.count {
-                let count = bytes[sent...].withUnsafeBytes {
-                    Glibc.write(descriptor, $0.baseAddress, $0.count)
-                }
-                if count < 0, errno == EINTR { continue }
-                guard count > 0 else { return }
-                sent += count
-            }
+        unwritten.withLock { rest in
+            rest = bytes
+            _ = write(&rest)
         }
+    }
+
+    /// Removes the bytes that it has written, and returns 0 or an error number.
+    private func write(_ bytes: inout [UInt8]) -> Int32 {
+        while !bytes.isEmpty {
+            let count = Glibc.write(descriptor, bytes, bytes.count)
+            if count < 0, errno == EINTR { continue }
+            guard count > 0 else { return count < 0 ? errno : EIO }
+            bytes.removeFirst(count)
+        }
+        return 0
     }
 
     /// Returns the syslog severity (RFC 5424, section 6.2.1).

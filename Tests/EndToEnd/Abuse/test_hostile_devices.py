@@ -297,7 +297,7 @@ def test_media_replication_respects_the_disk_reserve(context):
     mallory = Client.register(cluster.nodes["a"].port, "mallory")
     full = cluster.nodes["c"]
     full.stop()
-    full.settings = FEW | {"storage": {"reserve_low_bytes": 1 << 40, "reserve_critical_bytes": 1 << 40}}
+    full.settings = FEW | {"storage": {"reserve_low_bytes": 1 << 40}}
     full.write_config()
     # The node stays unready, because its peers have space.
     full.launch()

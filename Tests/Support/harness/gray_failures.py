@@ -109,10 +109,13 @@ class BalancedCluster(Cluster):
 
     def make(self, name):
         node = super().make(name)
-        library = slow_disk_library(self.context)
-        (node.root / "disk-delay").write_bytes(bytes(4))
-        node.wrapper = [*node.wrapper, "env", f"LD_PRELOAD={library}", f"DISK_DELAY_FILE={node.root}/disk-delay"]
+        node.wrapper = [*node.wrapper, "env", *self.fault_environment(node)]
         return node
+
+    def fault_environment(self, node):
+        """Returns the variables that load the faults into a node."""
+        (node.root / "disk-delay").write_bytes(bytes(4))
+        return [f"LD_PRELOAD={slow_disk_library(self.context)}", f"DISK_DELAY_FILE={node.root}/disk-delay"]
 
     def _supervise(self, _):
         for node in self.nodes.values():

@@ -84,7 +84,10 @@ class _Side(asyncio.Protocol):
         try:
             if proxy.is_broken:
                 raise ConnectionRefusedError
-            _, self.peer = await proxy.loop.create_connection(lambda: _Side(proxy, self), "127.0.0.1", proxy.server_port)
+            # An idle connection would block a server that has only one thread.
+            if not proxy.is_silent:
+                server = ("127.0.0.1", proxy.server_port)
+                _, self.peer = await proxy.loop.create_connection(lambda: _Side(proxy, self), *server)
             self.transport.resume_reading()
         except OSError:
             self.transport.abort()

@@ -39,7 +39,7 @@ class Traffic:
     repeated. Any other error, such as a rejected access token or sync token, fails the test.
     """
 
-    def __init__(self, port, rate=200):
+    def __init__(self, port, rate=200, name="sender"):
         self.history = History()
         self.failures = []
         #: The latest start time of a request that failed.
@@ -50,7 +50,7 @@ class Traffic:
         self.longest_wait = None
         #: The messages per second that were acknowledged. `finish` sets it.
         self.achieved_rate = None
-        self.clients = [Client.register(port, f"sender{number}") for number in range(_SENDERS)]
+        self.clients = [Client.register(port, f"{name}{number}") for number in range(_SENDERS)]
         first = self.clients[0]
         self.rooms = [first.create_room(preset="public_chat") for _ in range(_ROOMS)]
         for client, room in itertools.product(self.clients[1:], self.rooms):

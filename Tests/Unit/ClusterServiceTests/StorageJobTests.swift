@@ -39,8 +39,11 @@ struct StorageJobTests {
         try await TestNode.run({ $0.storage.reserveLowBytes = isFull ? .max : 0 }) { test in
             let jobs = await startMaintenance(test.makeMaintenance())
             try await jobs.run("node-status")
+            let space = SpaceMonitor(test.view, test.disk, test.health, test.logger)
+            try await [space.start()].run("disk-space")
             try await withHTTPServer { server, _ in
                 let monitor = ServingMonitor(test.view, test.health, test.disk, server, test.logger)
+                { [] }
                 try await monitor.start().run("serving")
             }
             #expect(test.health.isReady)

@@ -236,8 +236,6 @@ final class TestNode: Sendable {
         NodeMaintenance(
             node: other ?? node,
             feed: feed,
-            disk: disk,
-            reports: view.reports,
             health: health,
             rotation: KeyRotation(configuration, files, node, logger),
             seal: files.keyRings.seal,

@@ -128,6 +128,7 @@ extension Call {
         // reject.
         let space = MediaReservation(gateway, files, user)
         try space.reserve(upTo: request.header("content-length").flatMap { UInt64($0) } ?? 0)
+        try files.media.checkSpace(ofVotersIn: session.partition)
         let key = SecretKey(drawnBy: gateway.node.random)
         var writer = try files.media.begin(under: key)
         while let bytes = try await request.incoming?.next() {

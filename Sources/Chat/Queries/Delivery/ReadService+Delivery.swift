@@ -120,6 +120,12 @@ extension ReadService {
 }
 
 extension ReadView {
+    /// Returns whether the last delivery to an integration has failed.
+    package func isDeliveryFailing(to bot: UserID) throws -> Bool {
+        guard let cursor = try home(of: bot).deliveryCursor(of: bot) else { return false }
+        return cursor.failure != nil || cursor.pending.contains { $0.failure != nil }
+    }
+
     /// Returns an event that is set aside, or nil if a restore has discarded the event.
     package func setAsideEvent(_ number: UInt64, of bot: UserID) throws -> SetAsideEvent? {
         guard let row = try home(of: bot).setAsideEvent(number, of: bot) else { return nil }

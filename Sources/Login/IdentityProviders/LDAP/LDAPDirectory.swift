@@ -183,6 +183,17 @@ package final class LDAPDirectory: Sendable {
         _ = try await listing()
     }
 
+    /// Blocks for one search that finds nothing, and throws if a login would fail for an outage. It
+    /// does not use the thread pool, which logins can keep busy.
+    package func probe() throws(LDAPFailure) {
+        _ = try use(.search) { connection throws(LDAPFailure) in
+            try connection.search(
+                LDAPFilter.equals(settings.nameAttribute, "warbler/probe".utf8),
+                max: 1
+            )
+        }
+    }
+
     /// Throws unless at least one user is visible. A service account without read permission
     /// receives an empty result, which must not cause accounts to be locked.
     private func checkVisibility() throws(LDAPFailure) {

@@ -53,6 +53,11 @@ package final class OpenIDClient: Sendable {
 
     private var seconds: Double { Double(clocks.wall().milliseconds) / 1_000 }
 
+    /// Throws unless the provider returns its metadata now.
+    package func probe() async throws(OpenIDFailure) {
+        _ = try await metadata.value(notOlderThan: Self.aliveMilliseconds)
+    }
+
     // MARK: Logging in
 
     /// Returns the URL at which the browser logs in to the provider.

@@ -58,7 +58,10 @@ final class ArchiveLoader {
         (self.archive, self.server, self.request) = (archive, server, request)
         startedAt = server.gateway.time
         retention = try server.node.view().reader(.control).retentionPolicy()
-        pipeline = ImportPipeline(request.check ? nil : server.gateway.commands)
+        pipeline = ImportPipeline(
+            request.check ? nil : server.gateway.commands,
+            server.nodeStatus.disk
+        )
     }
 
     /// Loads all records, and closes the import.
@@ -238,7 +241,7 @@ final class ArchiveLoader {
             (response.expectedDiskBytes, response.freeDiskBytes) = (
                 Int64(needed), Int64(clamping: disk.freeBytes)
             )
-            if UInt64(needed) + disk.fileReserveBytes > disk.freeBytes {
+            if UInt64(needed) + disk.uploadReserveBytes > disk.freeBytes {
                 report.add(.notice, "The data directory has too little free space for the import.")
             }
         }

@@ -2,6 +2,7 @@ import ArchiveFormat
 import Commands
 import Homeserver
 import MatrixModel
+import NodeStorage
 import Platform
 import Primitives
 
@@ -14,11 +15,15 @@ struct ImportPipeline {
 
     /// Nil for a check, which discards all writes.
     private let commands: CommandClient?
+    private let disk: DiskReserve
     private(set) var commandCount = 0
     private var pending: [Task<Void, any Error>] = []
     private var latest: [PartitionID: Task<Void, any Error>] = [:]
 
-    init(_ commands: CommandClient?) { self.commands = commands }
+    init(_ commands: CommandClient?, _ disk: DiskReserve) {
+        self.commands = commands
+        self.disk = disk
+    }
 
     /// Queues a command. It blocks while the queue is full, and throws the error of an earlier write.
     ///
@@ -32,6 +37,9 @@ struct ImportPipeline {
     ) throws {
         commandCount += 1
         guard let commands else { return }
+        guard disk.hasSpaceForUploads else {
+            throw ArchiveFailure("\(location): \(MatrixError.storageFull.message)")
+        }
         try wait(leaving: Self.pendingMax - 1)
         // A detached task does not inherit the audit entry of the admin command.
         let task = Task.detached { [previous = latest[partition]] in

@@ -75,4 +75,4 @@ final class StorageRetries: Sendable {
 }
 
 /// Writes a line to standard error.
-func printNotice(_ line: String) { LogSink.standardError.write(line: line + "\n", level: .warning) }
+func printNotice(_ line: String) { LogQueue.warn("backup storage warning", line) }

@@ -312,7 +312,7 @@ package final class BackupDrills: Sendable {
         let size = try fileNames(in: directory).reduce(0) {
             $0 + UInt64(fileSize("\(directory)/\($1)"))
         }
-        let free = disk.freeBytes > disk.lowBytes ? disk.freeBytes - disk.lowBytes : 0
+        let free = disk.bytesForCopies
         guard size * Self.spaceFactor > free else { return ([.control] + all, 0) }
         let records = all.reduce(1) { $0 + source.node.applied($1).raw }
         let start = all.firstIndex { $0.raw == first } ?? 0

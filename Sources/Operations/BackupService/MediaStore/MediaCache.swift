@@ -113,7 +113,7 @@ final class MediaCache: @unchecked Sendable {
 
     /// Lowers a size limit so that the cache never causes the node to reject uploads.
     private func fitting(_ limit: Int) -> Int {
-        let wanted = disk.fileReserveBytes + disk.lowBytes / 2
+        let wanted = disk.uploadReserveBytes + disk.lowBytes / 2
         let spare = Int(clamping: disk.freeBytes) - Int(clamping: wanted)
         return spare >= 0 ? limit : min(limit, max(entries.bytes + spare, 0))
     }

@@ -199,7 +199,7 @@ package final class MediaStore: OffloadedBlobs, @unchecked Sendable {
         var report = own.withLock { $0 }
         report.revision = state.row.revision
         report.cachedBytes = UInt64(cache.bytes.withLock { $0 })
-        report.freeBytes = max(disk.freeBytes, disk.lowBytes) - disk.lowBytes
+        report.freeBytes = disk.bytesForCopies
         report.outage = downloads.outage.withLock { $0 } ?? ""
         if let move = moveProgress.withLock({ $0 }), move.revision == report.revision {
             report.filesToMoveBack = UInt64(move.files)
@@ -213,6 +213,12 @@ package final class MediaStore: OffloadedBlobs, @unchecked Sendable {
         downloads.setDamaged(Set(reports.values.flatMap(\.damaged)))
         let pinned = Set(reports.values.flatMap { $0.damaged + $0.suspects }.map(\.blob))
         cache.pinned.withLock { $0 = pinned }
+    }
+
+    /// Blocks for one request to the store, if there is one, and throws if it fails.
+    package func checkReachable() throws {
+        guard let (state, downloads) = try connect(), state.row.phase != .deleting else { return }
+        try downloads.bucket.checkMarker()
     }
 
     /// Detects an outage, and keeps rclone running so that no download waits for its start.
@@ -305,7 +311,7 @@ package final class MediaStore: OffloadedBlobs, @unchecked Sendable {
             [self] file -> [(file: StoredBlob, error: any Error)] in
             guard !run.isCancelled else { throw CancellationError() }
             do {
-                guard disk.level == .enough || library.directory.has(file.blob) else {
+                guard disk.hasSpaceForCopies || library.directory.has(file.blob) else {
                     throw BlobError.full
                 }
                 if try node.references(file) { _ = try library.verifiedFile(file) }

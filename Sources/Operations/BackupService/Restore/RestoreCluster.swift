@@ -186,6 +186,17 @@ package struct RestoreCluster {
         return min(end, latest)
     }
 
+    /// Throws if the configuration sets another number of partitions than the backup has, with
+    /// which the restored node could not start. `warbler setup` fills in a missing setting.
+    private func checkPartitionCount(_ count: Int) throws {
+        guard configuration.partitions.count != count else { return }
+        let text = "The backup has \(count) partitions, so `partitions.count` must be \(count)."
+        guard configuration.origin(of: "partitions.count") == .default else {
+            throw StartFailure(.nodePartitions, "Nothing was restored. \(text)")
+        }
+        writeError("Note: \(text)")
+    }
+
     func restore<Source: RestoreSource & ~Copyable>(
         _ reader: inout Source,
         with recovery: RecoveryFile,
@@ -207,6 +218,7 @@ package struct RestoreCluster {
                     + "options as the original server."
             )
         }
+        try checkPartitionCount(Int(manifest.partitions))
         let serverKeys = RestoredServerKeys(signer: recovery.signer, stolen: recovery.stolen)
         if options.dryRun { return try dryRun(&reader, until: end, serverKeys: serverKeys) }
         let known = root.withLock { $0 }

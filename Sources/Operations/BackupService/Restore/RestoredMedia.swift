@@ -49,8 +49,8 @@ struct RestoredMedia: ~Copyable {
         if bucket != nil { destination.directory.clear() }
     }
 
-    /// The free space above the reserve at which a node rejects writes.
-    var availableBytes: Int { Int(clamping: max(disk.freeBytes, disk.lowBytes) - disk.lowBytes) }
+    /// The free space that the files may use.
+    var availableBytes: Int { Int(clamping: disk.bytesForCopies) }
 
     /// Throws if the files are to stay on the disk and do not fit.
     func checkSpace(for files: [Digest: Int]) throws {

@@ -133,6 +133,22 @@ package final class BackupShipper: @unchecked Sendable {
     /// Records that a key was erased, so that later shipments do not contain it.
     package func noteErasure() { erasures.add(1, ordering: .relaxed) }
 
+    /// Returns whether each target needs a check: a directory always, and a remote while it fails.
+    package func targetsToCheck() throws -> [String: Bool] {
+        let plans = try source.node.view().reader(.control).backupPlans()
+        return Dictionary(
+            uniqueKeysWithValues: plans.map { ($0, $1.access.isEmpty || failure(of: $0) != nil) }
+        )
+    }
+
+    /// Throws or blocks if this node cannot reach a target.
+    package func check(target: String) throws {
+        for (name, plan) in try source.node.view().reader(.control).backupPlans()
+        where name == target {
+            try source.open(name, by: plan, fence: nil).check(id: plan.id)
+        }
+    }
+
     /// Returns false if the target is already being queried, so that a hung target blocks only one
     /// thread.
     package func beginProbe(at target: String) -> Bool {

@@ -29,7 +29,6 @@ extension ClusterLinks {
             "node fenced by a region recovery; stopping the node",
             [.code: LogValue(failure.code), .reason: LogValue(failure.message)]
         )
-        LogQueue.flush()
-        _exit(failure.exitStatus)
+        LogQueue.exit(status: failure.exitStatus)
     }
 }

@@ -24,6 +24,8 @@ package final class Health: Sendable {
         case noQuorum = "no_quorum"
         /// Storage has failed, and the node is about to exit.
         case faulty = "storage_failure"
+        /// The node stores no new entries, because its disk is below the critical reserve.
+        case outOfSpace = "out_of_space"
         /// A peer serves better than this node. The readiness report names the problem instead.
         case degraded
         /// The node is stopping. It hands over its leaderships, then rejects new requests.

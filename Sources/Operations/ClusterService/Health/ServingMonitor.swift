@@ -1,4 +1,4 @@
-import ClusterReports
+package import ClusterReports
 package import HTTPService
 import Homeserver
 package import Logging
@@ -34,17 +34,23 @@ package struct ServingMonitor: Sendable {
     private let health: Health
     private let disk: DiskReserve
     private let server: HTTPServer
+    private let failedProbes: @Sendable () -> [Degradation]
+    /// The nodes from which the scheduler keeps leaderships away.
+    private let avoided = Shared<Set<NodeID>>([])
     private let logger: Logger
     private let logged = Shared<Degradation?>(nil)
     private var node: RocksNode { view.node }
 
+    /// - Parameter failedProbes: Returns the problems of the resources that only this node lacks.
     package init(
         _ view: ClusterView,
         _ health: Health,
         _ disk: DiskReserve,
         _ server: HTTPServer,
-        _ logger: Logger
+        _ logger: Logger,
+        failedProbes: @escaping @Sendable () -> [Degradation]
     ) {
+        self.failedProbes = failedProbes
         self.view = view
         self.health = health
         self.disk = disk
@@ -61,7 +67,7 @@ package struct ServingMonitor: Sendable {
 
     private func check() {
         let faulty = node.faults.map(\.partition)
-        var problems: [Degradation] = faulty.isEmpty ? [] : [.faultyReplica]
+        var problems: [Degradation] = failedProbes() + (faulty.isEmpty ? [] : [.faultyReplica])
         if disk.level != .enough { problems.append(.outOfSpace) }
         let state = ServingReport(
             isAvailable: health.isAvailable,
@@ -73,6 +79,7 @@ package struct ServingMonitor: Sendable {
             $0.update(state, of: own, observed: observed, now: .now)
         }
         view.links.broadcast(report)
+        placeLeaders(beside: Set(observed.keys))
         let cause = view.ownServing.cause
         // A load balancer that forwards TCP can move a client only when the client reconnects.
         server.setKeepAlivePaused(cause != nil)
@@ -83,6 +90,14 @@ package struct ServingMonitor: Sendable {
         } else {
             logger.log(.notice, "node no longer degraded")
         }
+    }
+
+    /// Keeps leaderships away from the nodes whose probes fail, unless that would leave no majority
+    /// to which a slow node could hand over.
+    private func placeLeaders(beside slow: Set<NodeID>) {
+        let failing = view.serving.nodesWithFailedProbes
+        let nodes = 2 * failing.union(slow).count <= view.links.reachable.count ? failing : []
+        if avoided.withLock({ exchange(&$0, with: nodes) }) != nodes { node.avoidAsLeaders(nodes) }
     }
 
     /// Returns whether this node has applied the recent writes of all partitions that store accounts.

@@ -5,8 +5,8 @@ package import Primitives
 extension ClusterStatus {
     /// Returns the level of disk space by which this node's leaders must accept writes.
     ///
-    /// A follower stores every entry, and stops when its disk is full. The level is therefore no
-    /// better than that of a majority of the voters, in each partition in which this node votes.
+    /// A majority must store every entry. The level is therefore no better than that of a majority
+    /// of the voters, in each partition in which this node votes.
     ///
     /// - Parameter levels: The level that each node last measured on its own disk.
     package func writableSpace(_ levels: [NodeID: StorageSpace]) -> StorageSpace {
@@ -24,5 +24,21 @@ extension ClusterStatus {
             }
         }
         return space
+    }
+
+    /// Returns the partitions of which this node stores no new entries while its disk is below the
+    /// critical reserve.
+    ///
+    /// A node that a quorum needs keeps storing entries, because the leaders then accept only the
+    /// few commands that repair the cluster.
+    ///
+    /// - Parameter lagging: The partitions whose backlog would not fit on this node's disk.
+    package func partitionsToPause(
+        _ levels: [NodeID: StorageSpace],
+        lagging: Set<PartitionID>
+    ) -> Set<PartitionID> {
+        let others = markingDown { $0 == own || levels[$0] == .critical }
+        let needed = Set(others.withoutQuorum).subtracting(lagging)
+        return Set(groups.map(\.partition)).subtracting(needed)
     }
 }

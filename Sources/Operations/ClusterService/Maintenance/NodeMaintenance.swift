@@ -28,10 +28,6 @@ package final class NodeMaintenance: @unchecked Sendable {
 
     private let node: RocksNode
     private let feed: ChangeFeed
-    private let disk: DiskReserve
-    private let reports: NodeReports
-    /// The level of disk space that the scheduler last received.
-    private var writableSpace = StorageSpace.enough
     private let health: Health
     private let rotation: KeyRotation
     private let clockCheckSeconds: Int
@@ -57,8 +53,6 @@ package final class NodeMaintenance: @unchecked Sendable {
     package init(
         node: RocksNode,
         feed: ChangeFeed,
-        disk: DiskReserve,
-        reports: NodeReports,
         health: Health,
         rotation: KeyRotation,
         seal: DirectorySeal,
@@ -71,8 +65,6 @@ package final class NodeMaintenance: @unchecked Sendable {
         secondsSinceFlush = Self.flushOffsetSeconds(of: node.number)
         self.node = node
         self.feed = feed
-        self.disk = disk
-        self.reports = reports
         self.health = health
         self.rotation = rotation
         self.clockCheckSeconds = clockCheckSeconds
@@ -168,7 +160,7 @@ package final class NodeMaintenance: @unchecked Sendable {
         }
     }
 
-    /// Refreshes the partition status, the state of the survival goal and the disk space level.
+    /// Refreshes the partition status and the state of the survival goal.
     private func refreshStatus() {
         let partitions = node.partitions()
         seen.withLock { $0 = partitions }
@@ -178,45 +170,6 @@ package final class NodeMaintenance: @unchecked Sendable {
         leaders.withLock { $0.observe(partitions) }
         let isMet = topology.policy == nil || cluster?.placementProblems(topology).isEmpty == true
         goalMet.withLock { $0 = isMet }
-        refreshDiskLevel()
-        var levels = reports.latest.mapValues(\.diskLevel)
-        if let cluster { levels[cluster.own] = disk.level }
-        setWritableSpace(cluster?.writableSpace(levels) ?? disk.level)
-    }
-
-    private func setWritableSpace(_ space: StorageSpace) {
-        guard space != writableSpace else { return }
-        writableSpace = space
-        node.updateStorageSpace(space)
-        if space == .enough {
-            logger.log(.notice, "disk space recovered; accepting writes")
-        } else if space != disk.level {
-            logger.log(
-                .error,
-                "too few voters have disk space; rejecting writes",
-                [.code: LogValue(space == .low ? ErrorCode.diskLow : .diskCritical)]
-            )
-        }
-    }
-
-    private func refreshDiskLevel() {
-        let (changed, level) = disk.refresh()
-        guard changed else { return }
-        switch level {
-        case .enough: break
-        case .low:
-            logger.log(
-                .error,
-                "disk space low; rejecting writes to partitions led by this node",
-                [.code: LogValue(.diskLow)]
-            )
-        case .critical:
-            logger.log(
-                .error,
-                "disk space critical; also rejecting redactions and logouts",
-                [.code: LogValue(.diskCritical)]
-            )
-        }
     }
 
     private func logFaults() {

@@ -90,11 +90,13 @@ package final class BlobReplicator: @unchecked Sendable {
     package let others: @Sendable () -> [(node: NodeID, isUp: Bool)]
     private let isStopped = Atomic(false)
 
+    /// - Parameter fullNodes: Returns the nodes that have reported too little space for uploads.
     package init(
         _ node: RocksNode,
         _ directory: BlobDirectory,
         _ exchange: BlobExchange,
         others: @escaping @Sendable () -> [(node: NodeID, isUp: Bool)],
+        fullNodes: @escaping @Sendable () -> [NodeID] = { [] },
         broadcast: @escaping @Sendable (FileProgress) -> Void,
         _ thumbnails: Thumbnailer,
         _ disk: DiskReserve,
@@ -118,7 +120,10 @@ package final class BlobReplicator: @unchecked Sendable {
             exchange,
             thumbnails,
             isQuorum: { node.isMajority($1, of: $0) },
-            hasSpace: { disk.hasSpaceForFiles && usage.bytes.load(ordering: .relaxed) < bytesMax }
+            hasSpace: {
+                disk.hasSpaceForUploads && usage.bytes.load(ordering: .relaxed) < bytesMax
+            },
+            nodesWithSpace: { Set([node.number] + others().map(\.node)).subtracting(fullNodes()) }
         )
     }
 
@@ -177,7 +182,7 @@ package final class BlobReplicator: @unchecked Sendable {
     ///
     /// A node that is low on disk space fetches no files, so it has nothing to wait for.
     func catchUp(with nodes: Set<NodeID>) -> Bool {
-        guard disk.level == .enough else { return true }
+        guard disk.hasSpaceForCopies else { return true }
         guard queue.sync(execute: processAll) else { return false }
         let awaited = missingBlobs.withLock { missingBlobs in
             missingBlobs.filter { !nodes.isSubset(of: $0.value.lackingNodes) }
@@ -280,7 +285,7 @@ package final class BlobReplicator: @unchecked Sendable {
         guard !directory.has(blob) else { return }
         if missingBlobs.withLock({ $0[blob] == nil }) { try processCommitted() }
         guard let bytes = missingBlobs.withLock({ $0[blob]?.bytes }) else { return }
-        guard disk.level == .enough else { throw BlobError.full }
+        guard disk.hasSpaceForCopies else { throw BlobError.full }
         guard try copy(bytes) else {
             return missingBlobs.withLock { $0[blob]?.isAbsentFromBackup = true }
         }
@@ -417,7 +422,7 @@ package final class BlobReplicator: @unchecked Sendable {
     }
 
     private func fetch(_ blob: Digest, _ done: @escaping @Sendable (Bool) -> Void = { _ in }) {
-        guard disk.level == .enough else { return done(false) }
+        guard disk.hasSpaceForCopies else { return done(false) }
         let (isCorrupt, file) = missingBlobs.withLock { missingBlobs in
             missingBlobs[blob]?.isFetching = true
             return (missingBlobs[blob]?.isCorrupt == true, missingBlobs[blob]?.file)

@@ -61,6 +61,17 @@ package final class NodeReports: Sendable {
     /// The latest report of each node. The report of a node that is down remains.
     var latest: [NodeID: NodeReport] { reports.withLock { $0 } }
 
+    /// Returns the nodes whose last report shows too little disk space for uploads.
+    package func nodesWithoutSpaceForUploads(_ disk: DiskReserve) -> [NodeID] {
+        latest.filter { _, report in
+            report.diskFreeBytes
+                < DiskReserve.uploadReserve(
+                    lowBytes: disk.lowBytes,
+                    totalBytes: report.diskTotalBytes
+                )
+        }.map(\.key)
+    }
+
     var history: UsageHistory { usage.withLock { $0.history } }
 
     /// The cluster's time, so that a node with a wrong clock uses the same buckets as its peers.

@@ -190,6 +190,8 @@ private struct ClusterPage {
         case .slowNetwork: c.t("Slow network")
         case .stalledProcess: c.t("Stalled process")
         case .slowDisk: c.t("Slow disk")
+        case .failingService: c.t("Service unavailable")
+        case .failingDirectory: c.t("Directory unavailable")
         case nil: name
         }
     }

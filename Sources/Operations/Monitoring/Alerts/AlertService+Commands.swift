@@ -21,7 +21,7 @@ extension AlertService {
     {
         let cluster = try ClusterSnapshot(view, health)
         let engine = engine.withLock { $0 }
-        func isShown(_ key: AlertKey) -> Bool { withDetections || key.kind != .detection }
+        func isShown(_ key: AlertKey) -> Bool { key.isShown(withDetections: withDetections) }
         let firing = engine.ledger.firing.filter { isShown($0.key) }
         let resolved = engine.ledger.records.filter { $0.resolvedAt != nil && isShown($0.key) }
             .sorted { $0.resolvedAt ?? .zero > $1.resolvedAt ?? .zero }
@@ -60,7 +60,7 @@ extension AlertService {
         let cluster = cluster.withLock { $0 }
         return engine.withLock { $0.ledger.firing }.map(\.key)
             .filter { key in cluster.flatMap { $0.silences.end(for: key, at: $0.time) } == nil }
-            .filter { withDetections || $0.kind != .detection }
+            .filter { $0.isShown(withDetections: withDetections) }
             .map { $0.kind.rawValue + ($0.target.isEmpty ? "" : " \($0.target.raw)") }
     }
 
@@ -79,6 +79,10 @@ extension AlertService {
             engine.withLock { $0.raiseTest(on: cluster.ownName, wall: cluster.time) }
         )
     }
+}
+
+extension AlertKey {
+    fileprivate func isShown(withDetections: Bool) -> Bool { withDetections || kind != .detection }
 }
 
 extension AlertResponse {

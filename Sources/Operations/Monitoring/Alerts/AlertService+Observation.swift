@@ -1,11 +1,13 @@
 import Alerting
 import ClusterReports
 import ClusterService
+import Configuration
 import GatewayCore
 import Homeserver
 import MultiRaft
 import Partitions
 import Platform
+import NodeStorage
 import Primitives
 import Projections
 import Queries
@@ -13,7 +15,7 @@ import Synchronization
 
 /// The inputs of the alerts that a node can read at one moment without a quorum.
 struct ClusterSnapshot: Sendable {
-    let nodes: [NodeFacts]
+    let nodes: [(id: NodeID, facts: NodeFacts)]
     let names: [NodeID: String]
     let ownName: String
     let isDegraded: Bool
@@ -37,14 +39,15 @@ struct ClusterSnapshot: Sendable {
             var node = NodeFacts(name: member.name)
             node.isUp = member.isUp
             node.isInWorkingRegion = working != nil && topology.region(of: member.id) == working
-            // A full disk has its own alert.
-            if member.degradation != .outOfSpace { node.degradation = member.degradation?.text }
+            // A full disk has its own alert, and a node names its failed probes itself.
+            let omitted: [Degradation?] = [.outOfSpace, .failingService, .failingDirectory]
+            if !omitted.contains(member.degradation) { node.degradation = member.degradation?.text }
             node.isBelowReserve = member.isDiskLow
             node.disk = member.report.map { ($0.diskFreeBytes, $0.diskTotalBytes) }
             node.certificateExpiresAt = member.report?.certificateExpiresAt
             node.clockOffsetMilliseconds = member.clockOffsetMilliseconds
             node.auditDivergence = member.auditDivergence
-            return node
+            return (member.id, node)
         }
         names = Dictionary(cluster.nodes.map { ($0.id, $0.name) }) { first, _ in first }
         ownName = names[view.node.number] ?? ""
@@ -64,14 +67,30 @@ extension AlertService {
     /// Returns the conditions of all kinds that this node can check.
     func observe(_ cluster: ClusterSnapshot) -> AlertObservation {
         let firing = Set(engine.withLock { $0.ledger.firing }.map(\.key))
+        let reports = local.withLock { $0 }
+        let recent = reports.filter { Self.isRecent($0.value.time) }
+        let lowBytes = UInt64(configuration.storage.reserveLowBytes)
+        let nodes = cluster.nodes.map { id, known in
+            var node = known
+            node.exitReason = reports[id]?.alerts[.nodeDown]
+            if node.isUp, let cause = recent[id]?.alerts[.nodeDegraded] {
+                node.degradation = ([node.degradation, cause].compactMap { $0 }).joined(
+                    separator: "; "
+                )
+            }
+            if let (free, total) = node.disk {
+                let reserve = DiskReserve.uploadReserve(lowBytes: lowBytes, totalBytes: total)
+                node.refusesUploads = free < reserve
+            }
+            return node
+        }
         var observation = AlertObservation(
-            nodes: cluster.nodes,
+            nodes: nodes,
             hasQuorum: cluster.hasQuorum,
             firing: firing,
             now: cluster.time
         )
         observation.add(AlertObservation(upgrade: cluster.upgrade))
-        let recent = local.withLock { $0 }.filter { Self.isRecent($0.value.time) }
         let members = cluster.names.sorted { $0.key < $1.key }
         observation.add(AlertObservation(local: members.map { ($0.value, recent[$0.key]?.alerts) }))
         for found in checked.withLock({ $0 }).values { observation.add(found) }

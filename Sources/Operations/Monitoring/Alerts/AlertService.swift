@@ -47,6 +47,10 @@ package final class AlertService: Sendable {
     /// The last local conditions of each node, including this one.
     let local = Mutex<[NodeID: (alerts: LocalAlerts, time: MonotonicTime)]>([:])
     private let watched = Mutex<[AlertKind: @Sendable () -> String?]>([:])
+    /// The probes of this node's resources, whose results travel with the local conditions.
+    package let probes: ProbeMonitor
+    /// The reason why this node is about to exit.
+    private let exitReason = Mutex<String?>(nil)
     private let webhook: AlertWebhook?
     private let heartbeat: AlertWebhook?
     private let mailer: AlertMailer?
@@ -65,6 +69,7 @@ package final class AlertService: Sendable {
         self.configuration = configuration
         self.logger = logger
         mailer = AlertMailer(configuration, logger)
+        probes = ProbeMonitor(aloneSeconds: configuration.testing.alertHoldSeconds, logger)
         engine = Mutex(AlertEngine(holdMilliseconds: hold, channels: []))
     }
 
@@ -100,6 +105,10 @@ package final class AlertService: Sendable {
         view.links.handle(LocalAlerts.self) { [self] alerts, node in
             local.withLock { $0[node] = (alerts, MonotonicTime.now) }
         }
+        let webhookProbe = webhook?.probe { [self] in
+            !view.node.isSingleNode && engine.withLock { $0.error(of: .webhook) != nil }
+        }
+        probes.add([webhookProbe].compactMap { $0 })
         // This job comes first so that it stops last.
         let ledger = Job(
             "alert-ledger",
@@ -122,7 +131,10 @@ package final class AlertService: Sendable {
                 }
             }
         }
-        let selfCheck = Job("alert-local", every: .seconds(1)) { [self] _ in checkLocal(view) }
+        let selfCheck = Job("alert-local", every: .seconds(1)) { [self] _ in
+            runProbes(view)
+            checkLocal(view)
+        }
         var jobs = [ledger, evaluation, selfCheck] + SlowCheck.allCases.map(job) + deliveries
         if let heartbeat { jobs.append(heartbeatJob(heartbeat)) }
         if let mailer {
@@ -198,10 +210,27 @@ package final class AlertService: Sendable {
         view.links.broadcast(AlertGossip(report.encoded(at: view.node.featureLevel)))
     }
 
+    /// Sends the peers the reason why this node is about to exit, for the alert about its failure.
+    ///
+    /// - Parameter reason: A clause without secrets or personal data.
+    package func announceExit(_ reason: String, _ view: ClusterView) {
+        exitReason.withLock { $0 = reason }
+        view.links.broadcast(LocalAlerts([.nodeDown: reason]))
+    }
+
+    private func runProbes(_ view: ClusterView) {
+        let reports = local.withLock { $0 }
+        let peers = view.links.reachable.filter(\.isUp).map { reports[$0.node]?.alerts }
+        probes.step(peers: peers.map { alerts in { alerts?.hasFailedProbe($0) == true } })
+    }
+
     private func checkLocal(_ view: ClusterView) {
         // An empty message from a node that is still starting would resolve its alerts.
         guard started.withLock({ $0 != nil }) else { return }
-        let alerts = LocalAlerts(watched.withLock { $0 }.compactMapValues { $0() })
+        var problems = watched.withLock { $0 }.compactMapValues { $0() }
+        problems[.nodeDegraded] = probes.evidence
+        problems[.nodeDown] = exitReason.withLock { $0 }
+        let alerts = LocalAlerts(problems, failedProbes: probes.failedNames)
         local.withLock { $0[view.node.number] = (alerts, MonotonicTime.now) }
         view.links.broadcast(alerts)
     }

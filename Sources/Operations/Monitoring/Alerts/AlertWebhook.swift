@@ -24,6 +24,16 @@ struct AlertWebhook: Sendable {
         client = EgressClient(settings)
     }
 
+    /// Returns the probe that moves the notifications away from a node that cannot deliver them.
+    func probe(isFailing: @escaping @Sendable () -> Bool) -> ResourceProbe {
+        .afterFailure(
+            "the alert webhook",
+            hasOwnAlert: true,
+            services: { [url: isFailing()] },
+            check: { try client.reach(serverOf: $0) }
+        )
+    }
+
     /// Sends a request and blocks until the receiver responds, for at most eight seconds.
     func send(_ method: EgressRequest.Method) throws {
         var request = EgressRequest(method, url)

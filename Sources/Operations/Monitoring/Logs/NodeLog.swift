@@ -64,10 +64,7 @@ package struct NodeLog: Sendable {
     /// Returns the observer of HTTP responses, which updates the metrics and the logs. It
     /// does not block.
     package func requestObserver(_ metrics: Metrics) -> @Sendable (AccessRecord) -> Void {
-        metrics.counter(.droppedLogLines) { [access, syslog] in
-            let backlogs = (access?.backlog.dropped ?? 0) + (syslog?.backlog.dropped ?? 0)
-            return Double(backlogs + LogQueue.droppedLines)
-        }
+        metrics.counter(.droppedLogLines) { Double(droppedLines) }
         let meter = RequestMeter(metrics)
         return { [access, slowRequests] record in
             slowRequests.add(record)
@@ -108,6 +105,28 @@ package struct NodeLog: Sendable {
                 [.file: LogValue(path)]
             )
         }
+    }
+
+    /// The probes of the log destinations.
+    package var probes: [ResourceProbe] {
+        let names = [files[0] === LogSink.standardError ? "standard error" : "the log file"]
+        let local = zip(names + ["the access log file"], files).map { name, file in
+            ResourceProbe(name) { try file.probe() }
+        }
+        let remote = syslog.map { syslog in
+            ResourceProbe("the syslog receiver", check: syslog.probe)
+        }
+        let reported = Shared(0)
+        let queues = ResourceProbe("its log queue", nil) {
+            let count = droppedLines
+            let new = count - reported.withLock { exchange(&$0, with: count) }
+            if new > 0 { throw ResourceProbe.Failure("lines are dropped") }
+        }
+        return local + [remote, queues].compactMap { $0 }
+    }
+
+    private var droppedLines: Int {
+        (access?.backlog.dropped ?? 0) + (syslog?.backlog.dropped ?? 0) + LogQueue.droppedLines
     }
 
     /// The jobs that write queued lines. Stop them just before the process exits.

@@ -79,6 +79,11 @@ package final class SyslogForwarder: Sendable {
         )
     }
 
+    /// Blocks while the receiver does not respond, and throws while sending fails.
+    @Sendable func probe() throws {
+        if connection.withLock({ $0.isFailing }) { throw ResourceProbe.Failure("sending fails") }
+    }
+
     private func send(on connection: inout Connection, _ run: JobRun) {
         do {
             guard let sender = connection.sender else {

@@ -13,10 +13,15 @@ package final class DiskReserve: Sendable {
     package let criticalBytes: UInt64
     private let found = Atomic<Int>(StorageSpace.enough.rawValue)
     private let hourMilliseconds: UInt64
-    /// The trend of the used space, and the sizes of the file system at the last measurement.
-    private let usage = Mutex((trend: DiskTrend(), totalBytes: UInt64(0), freeBytes: UInt64.max))
+    /// The trend of the used space, and the size of the file system at the last measurement.
+    private let usage = Mutex((trend: DiskTrend(), totalBytes: UInt64(0)))
 
-    package init(_ configuration: Configuration) {
+    /// Nil in a process that runs no node.
+    private let ballast: Ballast?
+
+    /// - Parameter keepsBallast: Whether to create and release the ballast file.
+    package init(_ configuration: Configuration, keepsBallast: Bool = false) {
+        ballast = keepsBallast ? Ballast(configuration) : nil
         directory = configuration.data.directory
         lowBytes = UInt64(configuration.storage.reserveLowBytes)
         criticalBytes = UInt64(configuration.storage.reserveCriticalBytes)
@@ -40,13 +45,33 @@ package final class DiskReserve: Sendable {
         return UInt64(used + statistics.f_bavail) * UInt64(statistics.f_frsize)
     }
 
-    /// The free space that uploads and imported files must leave, so that they never stop messages.
-    package var fileReserveBytes: UInt64 {
-        lowBytes == 0 ? 0 : max(2 * lowBytes, usage.withLock { $0.totalBytes } / 10)
+    /// Returns the free space that uploads and imports must leave on a disk of the given size, so
+    /// that they never stop messages.
+    package static func uploadReserve(lowBytes: UInt64, totalBytes: UInt64) -> UInt64 {
+        lowBytes == 0 ? 0 : max(2 * lowBytes, totalBytes / 10)
     }
 
-    /// Whether files may be written. It measures anew, because uploads can fill a disk in seconds.
-    package var hasSpaceForFiles: Bool { level == .enough && freeBytes >= fileReserveBytes }
+    /// The free space that uploads and imports must leave on this disk.
+    package var uploadReserveBytes: UInt64 {
+        Self.uploadReserve(lowBytes: lowBytes, totalBytes: usage.withLock { $0.totalBytes })
+    }
+
+    /// The space that copies of accepted data may still use. They must leave less than uploads, so
+    /// that a full node can be replaced with one of the same size.
+    package var bytesForCopies: UInt64 {
+        let free = freeBytes
+        let aboveLow = free - min(free, lowBytes)
+        return aboveLow - min(aboveLow, lowBytes / 2)
+    }
+
+    /// Whether new files may be written. It measures anew, because they can fill a disk in seconds.
+    package var hasSpaceForUploads: Bool { freeBytes >= uploadReserveBytes }
+
+    /// Whether files that the cluster has already accepted may be written.
+    package var hasSpaceForCopies: Bool { bytesForCopies > 0 }
+
+    /// Whether the space is almost gone, and would not last for a backlog of log entries.
+    package var isExhausted: Bool { freeBytes < criticalBytes / 2 }
 
     /// Describes the lack of space for a second copy of these databases, or returns nil if it fits.
     package func shortage(forCopyOf databases: [String]) throws -> String? {
@@ -69,13 +94,15 @@ package final class DiskReserve: Sendable {
             let hour = MonotonicTime.now.milliseconds / hourMilliseconds
             usage.withLock {
                 $0.trend.record(usedBytes: total - available, hour: hour)
-                ($0.totalBytes, $0.freeBytes) = (total, available)
+                $0.totalBytes = total
             }
         }
         // Hysteresis: leaving a low level needs extra space, otherwise leadership would move back
         // and forth.
-        let free = available / 6 * (level == .enough ? 6 : 5)
+        let usable = available - min(available, ballast?.releasedBytes ?? 0)
+        let free = usable / 6 * (level == .enough ? 6 : 5)
         let now: StorageSpace = free < criticalBytes ? .critical : free < lowBytes ? .low : .enough
+        if now == .critical { ballast?.release() } else { ballast?.create() }
         return (found.exchange(now.rawValue, ordering: .relaxed) != now.rawValue, now)
     }
 
@@ -84,11 +111,7 @@ package final class DiskReserve: Sendable {
 
     /// The evidence that the low reserve will soon be reached, or nil. It does not access the disk.
     package var prediction: String? {
-        let (trend, total, free) = usage.withLock { $0 }
-        // Below a tenth of the disk or the low reserve, another alert fires.
-        if level == .enough, free >= total / 10, free < fileReserveBytes {
-            return "Uploads are rejected, because less than \(fileReserveBytes >> 20) MiB is free."
-        }
+        let (trend, total) = usage.withLock { $0 }
         guard let rate = trend.bytesPerDay,
             let days = trend.days(until: total - min(total, lowBytes))
         else { return nil }

@@ -53,6 +53,8 @@ struct StatusSummary {
         let sections: [(label: String, lines: [String?])] = [
             ("Health", [health]),
             ("Next step", [status.hint]),
+            ("Problem", status.failedProbes ?? []),
+            ("Paused", status.paused ?? []),
             ("Version", [node?.version]),
             ("Server name", [node?.serverName]),
             ("Node", [status.cluster?.node]),
@@ -84,6 +86,7 @@ struct StatusSummary {
         problems += (status.problems ?? []).filter { $0 != Degradation.faultyReplica.name }.map(
             describe
         )
+        if problems.isEmpty, status.failedProbes != nil { problems.append("a resource is failing") }
         if let cluster = status.cluster {
             problems += (cluster.degradedPeers ?? []).map { "node \($0) degraded" }
             let down = cluster.nodes - cluster.nodesUp

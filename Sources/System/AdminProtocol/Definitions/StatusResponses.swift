@@ -11,6 +11,10 @@ package struct StatusResponse: Codable, Sendable {
     package var problems: [String]?
     /// The kind and the target of each firing alert that is not silenced, or nil if there is none.
     package var alerts: [String]?
+    /// One clause for each directory or service that the node cannot use, or nil if there is none.
+    package var failedProbes: [String]?
+    /// What a restore or a recovery has paused, or nil if nothing is paused.
+    package var paused: [String]?
     package var replay: Replay?
     package var hint: String?
     /// True while a cluster that a recovery separated from this one is running, otherwise nil.
