@@ -7,14 +7,16 @@ import selectors
 import shutil
 import socket
 from collections import Counter
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from urllib.parse import quote
 
 import pytest
 
-from harness import delayed_events, media, web_client
+from harness import delayed_events, http2, media, web_client
 from harness.matrix import Client, now
 from harness.web import SERVER
+from harness.wire import Connection, Transport
 
 API = "/_matrix/client/v3"
 SLIDING = "/_matrix/client/unstable/org.matrix.simplified_msc3575/sync"
@@ -23,6 +25,8 @@ CONNECTIONS, PIPELINE = 190, 16
 SECONDS = 6
 #: The largest body that is parsed on an event loop, and the largest event.
 SIZES = {"small": 4_000, "large": 64_000}
+#: An HTTP/2 request in one frame, with a place for the stream's ID.
+READINESS_FRAME = b"\0\0\x0e\x01\x05%b\x82\x87\x04\x07/readyz\x01\x01x"
 PATTERNS = [f"*{'a' * 120}{number}*" for number in range(100)]
 
 
@@ -41,7 +45,7 @@ class Mallory:
         filter_id = client.post(f"{API}/user/{client.user}/filter", definition)["filter_id"]
         path = f"{API}/sync?filter={filter_id}&timeout=30000&since="
         since = client.sync()["next_batch"]
-        client.set_account_data("org.example", {})
+        client.set_account_data("org.example", {"since": since})
         since = client.get(path + since)["next_batch"]
         window = {"ranges": [[0, 99]], "timeline_limit": 60, "required_state": [["*", "*"]]}
         lists = {"lists": {str(number): window for number in range(40)}}
@@ -84,6 +88,7 @@ FLOODS = {
     "web-client-files": lambda mallory: mallory.pages("/large.js", mallory.site),
     "web-client-configuration": lambda mallory: mallory.pages("/config.json", mallory.site),
     "readiness": lambda mallory: mallory.pages("/readyz"),
+    "unknown-paths": lambda mallory: mallory.pages("/nothing"),
     "metrics": lambda mallory: mallory.pages("/metrics"),
 }
 
@@ -117,6 +122,42 @@ def _flood(port, requests, abandons, end, results):
     results.send(statuses)
 
 
+def _flood_streams(port, streams, end, results):
+    """Requests /readyz on many streams of each connection, and sends more after each read."""
+    Connection.source, counts = "127.0.0.66", Counter()
+
+    def run(_):
+        while now() < end:
+            with suppress(OSError), Connection(port).dial() as connection:
+                connection.sendall(http2.PREFACE)
+                numbers = itertools.count(1, 2)
+                while now() < end:
+                    frames = (READINESS_FRAME % number.to_bytes(4) for number in itertools.islice(numbers, streams))
+                    connection.sendall(b"".join(frames))
+                    counts["reads"] += bool(connection.recv(1 << 20))
+
+    with ThreadPoolExecutor(CONNECTIONS) as pool:
+        list(pool.map(run, range(CONNECTIONS)))
+    results.send(counts)
+
+
+def _assert_sends_are_fast(context, client, room, flood, *arguments):
+    """Sends messages while `flood` runs in another process, and returns its counts."""
+    processes = multiprocessing.get_context("fork")
+    receiver, sender = processes.Pipe(duplex=False)
+    processes.Process(target=flood, args=(*arguments, now() + SECONDS, sender)).start()
+    waits = []
+    # Ten messages per second stay within the rate limit.
+    while not receiver.poll(0.1):
+        began = now()
+        client.send(room, str(began), "still here")
+        waits.append(now() - began)
+    counts = receiver.recv()
+    context.note(f"longest send {max(waits) * 1_000:.0f} ms; {dict(counts)}")
+    assert max(waits) < 1
+    return counts
+
+
 @pytest.fixture(scope="module")
 def world(module_context):
     node = module_context.node()
@@ -145,16 +186,14 @@ def test_another_user_sends_within_a_second(module_context, world, flood, abando
     anna.close(), mallory.client.close()
     if "sync" in flood:
         mallory.prepare_syncs()
-    processes = multiprocessing.get_context("fork")
-    receiver, sender = processes.Pipe(duplex=False)
-    end, waits = now() + SECONDS, []
-    processes.Process(target=_flood, args=(node.port, FLOODS[flood](mallory), abandons, end, sender)).start()
-    # Ten messages per second stay within the rate limit.
-    while not receiver.poll(0.1):
-        began = now()
-        anna.send(room, f"{flood}-{abandons}-{len(waits)}", "still here")
-        waits.append(now() - began)
-    statuses = receiver.recv()
-    module_context.note(f"longest send {max(waits) * 1_000:.0f} ms; {dict(statuses)}")
-    assert abandons or "sync" in flood or statuses["200"], statuses
-    assert max(waits) < 1
+    statuses = _assert_sends_are_fast(module_context, anna, room, _flood, node.port, FLOODS[flood](mallory), abandons)
+    assert abandons or statuses["404" if flood == "unknown-paths" else "200"], statuses
+
+
+@pytest.mark.serial
+@pytest.mark.parametrize("streams", [100, 2_000])
+def test_another_user_sends_within_a_second_during_a_flood_of_http2_streams(context, streams):
+    context.transport = Transport.HTTP2
+    node = context.node(settings=dict.fromkeys(("limits", "rate_limits", "detection"))).start()
+    anna = Client.register(node.port, "anna")
+    assert _assert_sends_are_fast(context, anna, anna.create_room(), _flood_streams, node.port, streams)["reads"]

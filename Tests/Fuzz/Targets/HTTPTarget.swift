@@ -114,8 +114,8 @@ enum HTTPTarget {
             responses.withLock { $0.append(Response(method: record.method, request: request)) }
         }
         for piece in pieces { try channel.writeInbound(ByteBuffer(bytes: piece)) }
-        // A closed channel releases its handlers in a task on its event loop.
-        channel.embeddedEventLoop.run()
+        // Pipelined requests await their turns, and a closed channel releases its handlers in a task.
+        channel.embeddedEventLoop.advanceTime(by: .seconds(10))
         let isOpen = (try? channel.finish(acceptAlreadyClosed: false)) != nil
         return Outcome(responses: responses.withLock { $0 }, isOpen: isOpen)
     }

@@ -45,6 +45,7 @@ extension HTTP1Connection: ChannelDuplexHandler {
             if dropped + buffer.readableBytes > settings.lingerBytesMax { close() }
             return
         }
+        if inbox.isEmpty { requestsLeft = LoopContext.requestsPerTurn }
         buffer.withUnsafeReadableBytes { inbox.append(contentsOf: $0) }
         context.batch { work() }
     }

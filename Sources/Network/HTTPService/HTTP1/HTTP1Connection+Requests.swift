@@ -27,6 +27,7 @@ extension HTTP1Connection {
         case .complete(let count):
             scanner = HeadScanner()
             hasSkippedEmptyLine = false
+            requestsLeft -= 1
             begin(takeInbox(count))
             return true
         }

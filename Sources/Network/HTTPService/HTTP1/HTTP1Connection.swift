@@ -60,6 +60,9 @@ final class HTTP1Connection: WheelEntry {
     /// Whether the one empty line that may precede the next request has already been skipped.
     var hasSkippedEmptyLine = false
     private var isWorking = false
+    /// The number of pipelined requests that may begin before the connection awaits a turn.
+    var requestsLeft = LoopContext.requestsPerTurn
+    private var isAwaitingTurn = false
     var isFresh = true
     var inputClosed = false
     var isReadPaused = false
@@ -101,11 +104,23 @@ final class HTTP1Connection: WheelEntry {
 
     private func step() -> Bool {
         switch stage {
-        case .head: readHead()
+        case .head: hasTurn() && readHead()
         case .body(let intake): readBody(intake)
         case .receiving(let exchange, let intake): readBody(intake, for: exchange)
         case .responding, .writing, .ending, .closed: false
         }
+    }
+
+    /// Returns whether the next request may begin now. Otherwise, it begins in the next turn.
+    private func hasTurn() -> Bool {
+        guard requestsLeft == 0, inboxStart < inbox.count else { return true }
+        guard !isAwaitingTurn, let loop = channelContext?.eventLoop else { return false }
+        isAwaitingTurn = true
+        context.awaitTurn(on: loop) { [self] in
+            (requestsLeft, isAwaitingTurn) = (LoopContext.requestsPerTurn, false)
+            work()
+        }
+        return false
     }
 
     /// Schedules the timeout for an incomplete request, or closes the connection if its input has
@@ -113,7 +128,7 @@ final class HTTP1Connection: WheelEntry {
     private func settle() {
         switch stage {
         case .head:
-            if inputClosed, isWritable {
+            if inputClosed, isWritable, !isAwaitingTurn {
                 return end(lingers: false, flushed: nil)
             }
             if !inbox.isEmpty || isFresh { armTimeout() }

@@ -53,6 +53,8 @@ final class HTTP2Connection: WheelEntry {
     var since: Int
     var isClosing = false
     var flushIsDue = false
+    /// The requests of the last read that were answered at once.
+    private var answeredCount = 0
 
     var settings: HTTPSettings { context.settings }
 
@@ -123,6 +125,12 @@ final class HTTP2Connection: WheelEntry {
         } catch {
             refuse(error, id, hasMore: !headers.endStream)
         }
+        guard streams[id] == nil else { return }
+        answeredCount += 1
+        // The client has not waited for these responses, so it ignores the limit on streams.
+        guard answeredCount > 2 * settings.limits.http2Streams else { return }
+        isClosing = true
+        terminate()
     }
 
     private func begin(
@@ -370,8 +378,9 @@ final class HTTP2Connection: WheelEntry {
     }
 }
 
-extension HTTP2Connection: ChannelInboundHandler {
+extension HTTP2Connection: ChannelDuplexHandler {
     typealias InboundIn = HTTP2Frame
+    typealias OutboundIn = HTTP2Frame
     typealias OutboundOut = HTTP2Frame
 
     func handlerAdded(context channelContext: ChannelHandlerContext) {
@@ -425,6 +434,13 @@ extension HTTP2Connection: ChannelInboundHandler {
                 break
             }
         }
+    }
+
+    func read(context channelContext: ChannelHandlerContext) {
+        guard exchange(&answeredCount, with: 0) > LoopContext.requestsPerTurn else {
+            return channelContext.read()
+        }
+        context.awaitTurn(on: channelContext.eventLoop) { [self] in self.channelContext?.read() }
     }
 
     func userInboundEventTriggered(context channelContext: ChannelHandlerContext, event: Any) {

@@ -16,6 +16,10 @@ final class LoopContext {
     private var dateSecond: Int64 = -1
     private var batches = 0
     private var written: [any Flushable] = []
+    private var turns = CircularBuffer<() -> Void>()
+
+    /// The number of requests that a connection may have answered at once before it awaits a turn.
+    static let requestsPerTurn = 8
 
     var counters: LoopCounters { mailbox.counters }
     var settings: HTTPSettings { _read { yield service.settings } }
@@ -52,6 +56,21 @@ final class LoopContext {
     /// Flushes the connection now, or at the end of the current batch.
     func flushSoon(_ connection: any Flushable) {
         if batches == 0 { connection.flushWritten() } else { written.append(connection) }
+    }
+
+    /// Runs `resume` after the connections that asked earlier. The loop polls its sockets between
+    /// two turns, so that a client cannot occupy it with requests that need no queue.
+    func awaitTurn(on loop: any EventLoop, _ resume: @escaping () -> Void) {
+        turns.append(resume)
+        if turns.count == 1 { scheduleTurn(on: loop) }
+    }
+
+    private func scheduleTurn(on loop: any EventLoop) {
+        _ = loop.assumeIsolated().scheduleTask(in: .microseconds(200)) { [self] in
+            batch { turns.first?() }
+            _ = turns.popFirst()
+            if !turns.isEmpty { scheduleTurn(on: loop) }
+        }
     }
 
     private func refreshDate() {

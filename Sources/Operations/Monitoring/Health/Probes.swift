@@ -9,6 +9,9 @@ import Primitives
 
 /// The routes `/livez`, `/readyz` (also `/health`) and `/metrics`.
 package struct Probes: Sendable {
+    /// Collecting the metrics takes too long for an event loop.
+    private static let scrapes = WorkerPool(name: "metrics", threads: 1, waitingMax: 64)
+
     let health: Health
     let metrics: Metrics
     let audience: Configuration.MetricsAudience
@@ -68,10 +71,13 @@ package struct Probes: Sendable {
                 if let gateway, !gateway.admits(request.remoteAddress, as: nil, at: .metrics) {
                     return gateway.rejectBlockedAddress(request.remoteAddress, responder)
                 }
-                let text = WorkOrigin.current.withValue(.periodic) { metrics.prometheusText() }
-                var response = HTTPResponse(status: 200, body: Array(text.utf8))
-                response.headers.append(HTTPHeader("Content-Type", Metrics.contentType))
-                responder.respond(response)
+                let isQueued = Self.scrapes.submit {
+                    let text = WorkOrigin.current.withValue(.periodic) { metrics.prometheusText() }
+                    var response = HTTPResponse(status: 200, body: Array(text.utf8))
+                    response.headers.append(HTTPHeader("Content-Type", Metrics.contentType))
+                    responder.respond(response)
+                }
+                if !isQueued { responder.respond(.retryLater("Too many requests for metrics")) }
             }
         )
     }
