@@ -15,7 +15,7 @@ from harness.alerts import Webhook, alert_list
 from harness.appservice_recorder import Recorder
 from harness.appservices import add_service
 from harness.audit_log import Rsyslog
-from harness.backups import backup_status
+from harness.backups import backup_status, control_leader
 from harness.browser import Browser
 from harness.eventually import eventually
 from harness.gray_failures import readiness
@@ -49,9 +49,11 @@ class Resource:
     settings: dict = field(default_factory=dict)
     #: These receive the cluster and a client that is connected to HAProxy.
     prepare: Callable = lambda *_: None
-    #: Waits until the node `b` uses the resource, if `use` does not.
+    #: Gives the job that uses the resource to the faulty node.
+    assign: Callable = lambda cluster: cluster.move_leaders("b")
+    #: Waits until the faulty node uses the resource, if `use` does not.
     await_use: Callable | None = None
-    #: Makes the node `b` use the resource right after it has broken, without waiting for the result.
+    #: Makes the faulty node use the resource right after it has broken, without waiting for the result.
     provoke: Callable = lambda *_: None
     #: Sends requests that need the resource, and checks their effect.
     use: Callable = lambda *_: None
@@ -169,9 +171,16 @@ def _smtp(context):
     def use(cluster, client):
         mail.wait_for(invite(cluster, client), seconds=120)
 
-    # Only a node that leads a partition takes over messages.
+    def assign(cluster):
+        # Only a node that leads a partition takes over messages.
+        eventually(
+            lambda: all(any(one["leader"] for one in node.status()["partitions"]) for node in cluster.running()),
+            "the leaders are spread",
+        )
+        cluster.make_faulty(control_leader(cluster))
+
     settings = PUBLIC | mail.settings | {"testing": {"balance_seconds": 1}}
-    return Resource("email_failing", port=mail.port, settings=settings, provoke=invite, use=use)
+    return Resource("email_failing", port=mail.port, settings=settings, assign=assign, provoke=invite, use=use)
 
 
 def _bridge(context):
@@ -250,13 +259,15 @@ def test_other_nodes_serve_and_an_alert_names_the_resource(context, kind):
     testing = {"alert_hold_seconds": 2, **resource.settings.get("testing", {})}
     settings = {"partitions": {"count": 4}, **media.MANY_TRANSFERS, **resource.settings, "testing": testing}
     cluster = ResourceCluster(context, settings, resource.port)
-    healthy, faulty = cluster.nodes["a"], cluster.nodes["b"]
     anna = Client.register(cluster.port, "anna")
     resource.prepare(cluster, anna)
-    assert {path.name for path in faulty.data.iterdir() if path.is_dir()} <= RESOURCES.keys()
+    assert {path.name for path in cluster.faulty.data.iterdir() if path.is_dir()} <= RESOURCES.keys()
 
     for hangs in True, False:
-        cluster.move_leaders("b")
+        resource.assign(cluster)
+        faulty = cluster.faulty
+        name = cluster.status(faulty)["reported_by"]
+        healthy = next(node for node in cluster.running() if node is not faulty)
         (resource.await_use or resource.use)(cluster, anna.clone())
         traffic, began = Traffic(cluster.port, 5, f"sender{hangs:d}"), now()
         with cluster.broken_files(resource.path(faulty), hangs) if resource.path else cluster.broken_service(hangs):
@@ -266,11 +277,11 @@ def test_other_nodes_serve_and_an_alert_names_the_resource(context, kind):
             for _ in range(3):
                 resource.use(cluster, anna.clone())
             eventually(
-                lambda: _alerts_about(healthy, "b"), f"an alert names the node and {resource.name}", 90,
+                lambda: _alerts_about(healthy, name), f"an alert names the node and {resource.name}", 90,
                 until=lambda alerts: re.search(resource.name, str(alerts)), interval=0.5,
             )  # fmt: skip
         eventually(lambda: readiness(faulty).get("ready"), "the node is ready again", 120, interval=0.5)
-        eventually(lambda: _alerts_about(healthy, "b"), "the alert resolves", 120, until=lambda alerts: not alerts)
+        eventually(lambda: _alerts_about(healthy, name), "the alert resolves", 120, until=lambda alerts: not alerts)
         cluster.wait_until(lambda status: status["failure_tolerance"] == 1, healthy)
         traffic.finish(allow_failures=True)
         assert traffic.last_failure_began < began + REACTION_SECONDS, traffic.failures[-5:]

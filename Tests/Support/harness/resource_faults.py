@@ -70,22 +70,30 @@ int connect(int socket, const struct sockaddr *address, socklen_t size) {
 
 
 class ResourceCluster(BalancedCluster):
-    """A cluster whose node `b` reaches the loopback port `service_port` through a proxy."""
+    """A cluster whose node `faulty` reaches the loopback port `service_port` through a proxy."""
 
     def __init__(self, context, settings, service_port=0):
         self._proxy = LatencyProxy(context, service_port, 0)
-        self._fault_file = context.scratch / "resource-fault"
-        self._fault_file.write_bytes(struct.pack("iii1024s", 0, service_port, self._proxy.port, b""))
+        self._detour = struct.pack("iii", 0, service_port, self._proxy.port)
         super().__init__(context, settings)
+        self.faulty = self.nodes["b"]
 
     def fault_environment(self, node):
         library = compile_c(self.context, "resource-faults.so", _SOURCE, "-shared", "-fPIC", "-w")
-        return [f"LD_PRELOAD={library}", f"RESOURCE_FAULT_FILE={self._fault_file}"] if node.root.name == "b" else []
+        (node.root / "fault").write_bytes((self._detour if node.root.name == "b" else b"").ljust(2048, b"\0"))
+        return [f"LD_PRELOAD={library}", f"RESOURCE_FAULT_FILE={node.root}/fault"]
+
+    def make_faulty(self, node):
+        """Moves the faults to another node. Its open connections bypass the proxy."""
+        for one, head in (self.faulty, bytes(12)), (node, self._detour):
+            with open(one.root / "fault", "r+b") as file:
+                file.write(head)
+        self.faulty = node
 
     @contextmanager
     def broken_files(self, prefix, hangs):
-        """Blocks or fails all calls of node `b` for the paths that start with `prefix`."""
-        with open(self._fault_file, "r+b", buffering=0) as file:
+        """Blocks or fails all calls of the faulty node for the paths that start with `prefix`."""
+        with open(self.faulty.root / "fault", "r+b", buffering=0) as file:
             file.seek(12)
             file.write(struct.pack("1024s", bytes(prefix)))
             file.seek(0)
@@ -98,7 +106,7 @@ class ResourceCluster(BalancedCluster):
 
     @contextmanager
     def broken_service(self, hangs):
-        """Breaks the connections of node `b` to the service. New ones get no response, or are reset."""
+        """Breaks the connections of the faulty node to the service. New ones get no response, or are reset."""
         with self._proxy.outage(silent=hangs):
             self._proxy.break_connections()
             yield
