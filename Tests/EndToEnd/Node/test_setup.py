@@ -114,6 +114,17 @@ def test_terminal_is_asked_for_the_name_the_url_tls_and_encryption(checkout):
     assert re.search(r"encrypt_new_rooms +policy +private", checkout.cli("policy", "list"))
 
 
+def test_purge_asks_a_terminal_before_it_stops_the_node(checkout):
+    _succeeds(checkout.run("--server-name", "example.org", "--listen", f"127.0.0.1:{free_port()}"))
+    keyboard, terminal = pty.openpty()
+    with open(keyboard, "wb", buffering=0) as keyboard, open(terminal) as terminal:
+        keyboard.write(b"no\nyes\n")
+        _fails(checkout.run("--uninstall", "--purge", stdin=terminal), "Nothing was deleted")
+        checkout.cli("health")
+        _succeeds(checkout.run("--uninstall", "--purge", stdin=terminal))
+    assert not (checkout.home / ".local/share/warbler").exists()
+
+
 def test_configuration_is_written_only_after_a_join_has_succeeded(context, checkout):
     # These nodes choose their own peer ports, which `free_port` cannot reserve. Simultaneous runs take turns.
     fcntl.flock(context.cleanup.enter_context(open("/tmp/warbler-test-peer-ports.lock", "a")), fcntl.LOCK_EX)

@@ -53,7 +53,7 @@ struct SetupCommand: ParsableCommand {
     @Flag(
         help: """
             With --uninstall: delete the data, configuration, root key and log instead of the \
-            programs.
+            programs. In a terminal, the command asks first.
             """
     )
     var purge = false
@@ -193,6 +193,12 @@ struct SetupCommand: ParsableCommand {
 
     private func uninstall(_ cluster: TrialCluster) throws {
         let installation = cluster.first
+        if purge, Terminal.isInteractive {
+            try Terminal.confirm(
+                "Permanently delete the data and the root key of the node on this machine?",
+                cancelled: "Cancelled. Nothing was deleted."
+            )
+        }
         if exists(installation.directory) { try installation.lock() }
         try cluster.stop()
         if installation.usesSystemd { try runTool(["systemctl", "disable", "warbler"]) }
