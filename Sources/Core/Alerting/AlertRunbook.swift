@@ -106,8 +106,8 @@ enum Runbook {
 
     static let diskFull = """
         Free space is below `storage.reserve_low_bytes`. A node with more space takes over as \
-        leader. If no such node exists, the server rejects most writes. A node exits when its disk \
-        is completely full. Free space at once, as for WarblerDiskSpaceLow. The node then resumes \
+        leader. If no such node exists, the server rejects most writes. Below the critical reserve, \
+        a node that no quorum needs pauses its replication. Free space at once, as for WarblerDiskSpaceLow. The node then resumes \
         by itself.
         """
 

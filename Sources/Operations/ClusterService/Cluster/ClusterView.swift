@@ -303,7 +303,7 @@ package struct ClusterView: Sendable {
         let full = nodes.filter { fullIDs.contains($0.id) }.map(\.name)
         if !full.isEmpty {
             let names = (full.count == 1 ? "node " : "nodes ") + full.joined(separator: ", ")
-            return "Free disk space on \(names). A node exits when its disk is full. To delete old "
+            return "Free disk space on \(names). A full node stores no new messages. To delete old "
                 + "messages or move to larger nodes, see `warbler guide Disk#free-disk-space`."
         }
         for node in nodes {

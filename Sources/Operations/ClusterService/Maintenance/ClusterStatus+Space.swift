@@ -37,7 +37,8 @@ extension ClusterStatus {
         _ levels: [NodeID: StorageSpace],
         lagging: Set<PartitionID>
     ) -> Set<PartitionID> {
-        let others = markingDown { $0 == own || levels[$0] == .critical }
+        // A node reports its level only after its start, for which it may need this one.
+        let others = markingDown { $0 == own || levels[$0] ?? .critical == .critical }
         let needed = Set(others.withoutQuorum).subtracting(lagging)
         return Set(groups.map(\.partition)).subtracting(needed)
     }

@@ -15,6 +15,9 @@ import Projections
 ///
 /// `@unchecked Sendable`: after `start`, the variables are accessed only on the job's queue.
 package final class SpaceMonitor: @unchecked Sendable {
+    /// After a start, it takes a moment to learn which peers are up and have space.
+    private static let resumptionMilliseconds: UInt64 = 5_000
+
     private let view: ClusterView
     private let disk: DiskReserve
     private let health: Health
@@ -22,6 +25,10 @@ package final class SpaceMonitor: @unchecked Sendable {
     /// The values that the scheduler last received.
     private var writableSpace = StorageSpace.enough
     private var paused: Set<PartitionID> = []
+    /// The partitions that are paused, or have not caught up since. They keep the node unready.
+    private var incomplete: Set<PartitionID> = []
+    /// The time since which a quorum has needed a paused replica.
+    private var neededSince: MonotonicTime?
     private var node: RocksNode { view.node }
 
     package init(_ view: ClusterView, _ disk: DiskReserve, _ health: Health, _ logger: Logger) {
@@ -36,14 +43,16 @@ package final class SpaceMonitor: @unchecked Sendable {
         log(disk.level)
         setWritableSpace(disk.level)
         if disk.level == .critical, !view.links.reachable.isEmpty { pause(Set(node.map.groups)) }
-        return Job("disk-space", every: .seconds(1), stopTimeout: nil) { [self] _ in check() }
+        return Job("disk-space", every: .seconds(1), stopTimeout: nil) { [self] in check($0) }
     }
 
-    private func check() {
+    private func check(_ run: JobRun) {
         let (changed, level) = disk.refresh()
         if changed { log(level) }
+        noteCatchUp()
         guard !node.isSingleNode, let cluster = node.cluster() else {
-            pause([])
+            // A starting node does not know its cluster yet.
+            if level != .critical || view.links.reachable.isEmpty { pause([]) }
             return setWritableSpace(level)
         }
         var levels = view.reports.latest.mapValues(\.diskLevel)
@@ -51,13 +60,25 @@ package final class SpaceMonitor: @unchecked Sendable {
         setWritableSpace(cluster.writableSpace(levels))
         guard level == .critical else { return pause([]) }
         let lagging = disk.isExhausted ? node.map.groups.filter(node.isBehind) : []
-        pause(cluster.partitionsToPause(levels, lagging: Set(lagging)))
+        let wanted = cluster.partitionsToPause(levels, lagging: Set(lagging))
+        neededSince = wanted.isSuperset(of: paused) ? nil : neededSince ?? .now
+        let needed = neededSince.map { MonotonicTime.now.milliseconds(since: $0) } ?? 0
+        pause(needed < Self.resumptionMilliseconds ? wanted.union(paused) : wanted)
+        // A replica that catches up can use the remaining space within a second.
+        if paused.count < node.map.groups.count { run.runAgain(after: .milliseconds(25)) }
+    }
+
+    private func noteCatchUp() {
+        guard !incomplete.isEmpty else { return }
+        // A faulty replica has its own effect on readiness.
+        let behind = incomplete.filter(node.isBehind).subtracting(node.faults.map(\.partition))
+        incomplete = paused.union(behind)
+        if incomplete.isEmpty { health.remove(.outOfSpace) }
     }
 
     private func pause(_ partitions: Set<PartitionID>) {
         guard partitions != paused else { return }
         if partitions.isEmpty {
-            health.remove(.outOfSpace)
             logger.log(.notice, "replication resumed")
         } else if paused.isEmpty {
             health.add(.outOfSpace, hint: "The node catches up when its disk has free space.")
@@ -68,6 +89,7 @@ package final class SpaceMonitor: @unchecked Sendable {
             )
         }
         paused = partitions
+        incomplete.formUnion(partitions)
         node.pauseReplication(of: partitions)
     }
 

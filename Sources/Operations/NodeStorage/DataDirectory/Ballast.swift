@@ -8,7 +8,7 @@ import Platform
 /// so that it can start, flush its write buffers and compact its databases.
 struct Ballast: Sendable {
     private let path: String
-    private let bytes: Int
+    let bytes: Int
 
     init(_ configuration: Configuration) {
         let storage = configuration.storage
@@ -24,6 +24,8 @@ struct Ballast: Sendable {
 
     /// Allocates the file's blocks. After a failure, the next call tries again.
     func create() {
+        // The administrator has lowered the reserve.
+        if fileSize(path) > bytes { release() }
         guard releasedBytes > 0, let file = try? OpenFile(path, O_WRONLY | O_CREAT | O_NOFOLLOW)
         else { return }
         if posix_fallocate(file.descriptor, 0, off_t(bytes)) != 0 { release() }

@@ -71,7 +71,7 @@ package final class DiskReserve: Sendable {
     package var hasSpaceForCopies: Bool { bytesForCopies > 0 }
 
     /// Whether the space is almost gone, and would not last for a backlog of log entries.
-    package var isExhausted: Bool { freeBytes < criticalBytes / 2 }
+    package var isExhausted: Bool { freeBytes < UInt64(ballast?.bytes ?? 0) / 4 * 3 }
 
     /// Describes the lack of space for a second copy of these databases, or returns nil if it fits.
     package func shortage(forCopyOf databases: [String]) throws -> String? {
