@@ -83,7 +83,9 @@ extension Service {
         let revalidation = ProviderSync(.oidc, core.accounts, configuration, leadership, logger)
         core.view.admission.recorder.withLock { $0 = gateway.commands }
         let email = EmailSender(core.accounts, leadership, metrics, logger)
-        alerts.watch(.emailFailing) { email.problem }
+        alerts.watch(.emailFailing) {
+            email.problem ?? (node.isSingleNode ? nil : email.primaryProblem)
+        }
         let commands = try makeCommands(core, frontend, backups, audit, directory)
         let pushing = makePushService(node, core.feed, gateway, leadership)
         let anomalies = AnomalyMonitor(gateway, cluster, leadership, configuration, logger)

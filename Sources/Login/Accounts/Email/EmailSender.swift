@@ -27,6 +27,8 @@ package final class EmailSender: Sendable {
         /// An error of a worker, which the next run reports.
         var error: (any Error)?
         var isStopping = false
+        /// The time of the last attempt, if it found the server unusable.
+        var failedAt: MonotonicTime?
     }
 
     /// The number of attempts for which a missing wrap key may still be on its way to this node.
@@ -71,6 +73,14 @@ package final class EmailSender: Sendable {
 
     /// The evidence for the alert about failing delivery, or nil if there is none.
     package var problem: String? { state.withLock { $0.schedule.problem(now: .now) } }
+
+    /// The evidence that this node fails as the primary sender, even if others empty the queue.
+    package var primaryProblem: String? {
+        guard let failedAt = state.withLock({ $0.failedAt }),
+            .now < failedAt.adding(milliseconds: 240_000), leadership.leads(.control)
+        else { return nil }
+        return "The node cannot use the SMTP server, so other nodes send its messages."
+    }
 
     private func step(_ run: JobRun) throws {
         let (start, led, time) = (MonotonicTime.now, leadership.partitions, gateway.time)
@@ -127,7 +137,10 @@ package final class EmailSender: Sendable {
             if (error as? MatrixError) != .changedMeanwhile { state.withLock { $0.error = error } }
         }
         if let outcome { metrics.counter(.emailAttempts, outcome.rawValue).add() }
-        state.withLock { $0.schedule.finish(due, outcome, now: .now) }
+        state.withLock {
+            $0.schedule.finish(due, outcome, now: .now)
+            if let outcome { $0.failedAt = outcome == .unavailable ? .now : nil }
+        }
         startDueMessages()
         inFlight.leave()
     }

@@ -51,7 +51,8 @@ package struct EmailSchedule: Sendable {
 
     /// Replaces the known entries of the queue.
     ///
-    /// - Parameter isPrimary: Whether this node sends first. Other nodes take overdue messages.
+    /// - Parameter isPrimary: Whether this node sends first. Other nodes take overdue messages,
+    ///   and compete for repeated attempts, because the primary may lack a route to the server.
     package mutating func update(_ queue: [QueuedEmail], isPrimary: Bool, at time: WallTime) {
         self.isPrimary = isPrimary
         waitingCount = queue.count(where: \.isWaiting)
@@ -62,7 +63,8 @@ package struct EmailSchedule: Sendable {
         func rank(_ email: QueuedEmail) -> (UInt8, WallTime) {
             (ignoresKind ? 0 : email.header.kind.rawValue, email.progress.dueAt)
         }
-        due = queue.filter { $0.progress.dueAt <= limit }.sorted { rank($0) > rank($1) }
+        due = queue.filter { $0.progress.dueAt <= ($0.progress.attempts > 0 ? time : limit) }
+            .sorted { rank($0) > rank($1) }
     }
 
     /// Returns the next message and the progress to commit, or nil if nothing may start now.
