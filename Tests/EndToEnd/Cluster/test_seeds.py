@@ -49,6 +49,8 @@ def test_empty_seeds_create_a_server_only_after_a_command(context):
             node.launch()
         for node in cluster.nodes.values():
             _await_waiting(node, "check that their volumes are mounted")
+        refused = subprocess.run([binary("warblerd"), "--config", node.config, "--init"], capture_output=True, text=True)
+        assert refused.returncode == 78 and cluster.addresses["a"] in refused.stderr, refused
         cluster.permit_creation()
         cluster.await_members(3)
         for name in "abc":

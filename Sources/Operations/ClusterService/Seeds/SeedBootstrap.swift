@@ -38,6 +38,13 @@ package struct SeedBootstrap {
 
     /// Lets the first seed create a cluster. It takes no lock, because the node may be waiting.
     package static func permitCreation(_ configuration: Configuration, _ mode: StoreMode) throws {
+        if let seeds = SeedList(configuration.cluster), seeds.addresses[0] != seeds.own {
+            throw StartFailure(
+                .config,
+                "This node is not the first seed",
+                remedy: "Run the command on \(seeds.addresses[0])."
+            )
+        }
         let directory = configuration.data.directory
         try NodeFiles.createDirectory(directory)
         try DataDirectoryIdentity(configuration, mode).check(in: directory) { _ in }
@@ -100,7 +107,7 @@ package struct SeedBootstrap {
         guard mayCreate else {
             return problems.isEmpty
                 ? "all seeds are empty; if they should have data, check that their volumes are "
-                    + "mounted; to create a new server, run `warblerd --init` with the same "
+                    + "mounted, or restore a backup; to create a new server, run `warblerd --init` with the same "
                     + "configuration on the first seed, \(seeds.addresses[0])"
                 : problems.joined(separator: "; ")
         }
