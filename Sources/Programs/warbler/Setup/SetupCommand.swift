@@ -193,7 +193,7 @@ struct SetupCommand: ParsableCommand {
 
     private func uninstall(_ cluster: TrialCluster) throws {
         let installation = cluster.first
-        if purge, Terminal.isInteractive {
+        if purge, isatty(STDIN_FILENO) == 1 {
             try Terminal.confirm(
                 "Permanently delete the data and the root key of the node on this machine?",
                 cancelled: "Cancelled. Nothing was deleted."
