@@ -20,20 +20,24 @@ package struct LocalAlerts: PeerPayload {
     /// Creates the message from the evidence of each problem that exists.
     ///
     /// - Parameter failedProbes: The names of the resources that the node cannot use.
-    package init(_ problems: [AlertKind: String], failedProbes: [String] = []) {
+    package init(_ problems: [AlertKind: String], failedProbes: [String]? = nil) {
         for (kind, text) in problems {
             evidence[ByteString(kind.rawValue)] = shortened(
                 text,
                 bytesMax: AlertRecord.evidenceBytesMax
             )
         }
-        for name in failedProbes.prefix(Self.kindsMax - evidence.count) {
+        // The empty name marks a release that has probes.
+        for name in (failedProbes.map { [""] + $0 } ?? []).prefix(Self.kindsMax - evidence.count) {
             evidence[ByteString(Self.probePrefix + name)] = ""
         }
     }
 
     /// The evidence of one kind. For `nodeDegraded` and `nodeDown`, it is a clause with the cause.
     package subscript(kind: AlertKind) -> String? { evidence[ByteString(kind.rawValue)] }
+
+    /// Whether the node's release probes its resources.
+    package var hasProbes: Bool { hasFailedProbe("") }
 
     /// Returns whether the node cannot use a resource.
     package func hasFailedProbe(_ name: String) -> Bool {

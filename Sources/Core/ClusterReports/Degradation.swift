@@ -49,13 +49,16 @@ package enum Degradation: UInt8, Sendable, CaseIterable {
     package var remedy: String {
         switch self {
         case .outOfSpace: "Free disk space on the file system that contains the data directory."
-        case .faultyReplica: "Check the node's log if the replica is not repaired automatically."
+        case .faultyReplica:
+            "Check the node's log if the replica is not repaired automatically. For E-LOG-DIVERGED, "
+                + "see `warbler guide Failures#nodes-restored-from-disk-images`."
         case .staleData: "Check the node's disk, CPU and network."
         case .slowNetwork: "Check the node's network connection."
         case .stalledProcess: "Check the node's CPU limits and memory."
         case .slowDisk: "Check the disk, or replace the node."
         case .failingService, .failingDirectory:
-            "Run `warbler status` on the node to see which one, and repair it."
+            "Repair the resource that the node's status lists under \"Problem\". The node then "
+                + "becomes ready by itself."
         }
     }
 }

@@ -86,9 +86,8 @@ package struct StartFailure: Error, CustomStringConvertible {
         case StepError.contradicted(let index):
             self.init(
                 .logDiverged,
-                "The leader contradicts log entry \(index), which this node knows to be committed. "
-                    + "The other nodes have lost acknowledged writes, probably because their "
-                    + "disks were restored from images. Nothing was deleted on this node",
+                "The leader contradicts the committed log entry \(index). The other nodes have "
+                    + "lost writes, probably in a restore of disk images. Keep this node's image",
                 remedy: "See `warbler guide Failures#nodes-restored-from-disk-images`."
             )
         case let error as UnappliableEntry:

@@ -23,14 +23,24 @@ extension Service {
     func localProbes(_ core: Core) -> [ResourceProbe] {
         let data = configuration.data.directory
         var probes = log.probes + [ResourceProbe.directory("of the node's data", at: data)]
-        probes += ["log", "state", "keys", "media", "thumbnails"].map {
-            .directory($0, at: "\(data)/\($0)")
+        probes += ["log", "state", "keys"].map { .directory($0, at: "\(data)/\($0)") }
+        probes += ["media", "thumbnails"].map {
+            .directory($0, at: "\(data)/\($0)", subdirectory: "incoming")
         }
         probes.append(.directory("search-index", at: data + "/search-index", isOptional: true))
         probes.append(
-            ResourceProbe("the uploaded files", .failingDirectory, hasOwnAlert: true) {
+            ResourceProbe("the uploaded files", .outOfSpace, hasOwnAlert: true) {
                 guard core.replicator.isMissingFiles, !core.disk.hasSpaceForCopies else { return }
                 throw ResourceProbe.Failure("no space for copies")
+            }
+        )
+        // Raft cannot tell two histories apart if restored disk images have reused its terms.
+        probes.append(
+            ResourceProbe("its data", .failingDirectory) {
+                guard core.view.auditMonitor.isOutvoted(core.node.number) else { return }
+                throw ResourceProbe.Failure(
+                    "the other nodes have another history, E-AUDIT-DIVERGED"
+                )
             }
         )
         if let directory = configuration.webClient.directory {

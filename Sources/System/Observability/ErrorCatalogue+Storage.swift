@@ -67,7 +67,7 @@ extension ErrorCatalogue {
             node stops serving the partition and copies it from the other nodes. Otherwise nothing \
             is overwritten, and some nodes may return wrong data. A node also reports this error \
             if the leader contradicts one of its committed log entries. It then stops serving the \
-            partition, or exits, and keeps its data.
+            partition, or exits.
             """,
             """
             Attach the `divergence-*` files in the data directories of all nodes to a defect \

@@ -7,8 +7,15 @@ import pytest
 
 from harness.cluster import Cluster, admit_clients
 from harness.eventually import eventually
+from harness.gray_failures import readiness
 from harness.history import page_to_start
 from harness.matrix import Client
+
+
+def _restore_image(node):
+    shutil.rmtree(node.data)
+    (node.root / "image").rename(node.data)
+    return node
 
 
 def _bodies(client, room):
@@ -16,7 +23,7 @@ def _bodies(client, room):
 
 
 @pytest.mark.timeout(240)
-def test_newest_image_stops_serving_and_keeps_the_messages_that_the_majority_has_lost(context):
+def test_newest_image_stops_serving_and_recovers_the_messages_that_the_majority_has_lost(context):
     cluster = Cluster(context, 3, {"partitions": {"count": 1}})
     a, b, c = cluster.nodes.values()
     anna = Client.register(a.port, "anna")
@@ -29,10 +36,9 @@ def test_newest_image_stops_serving_and_keeps_the_messages_that_the_majority_has
         anna.clone(c.port).send(room, f"old{number}", f"only on c {number}")
     for node in c, a, b:
         node.kill()
+    shutil.copytree(c.data, c.root / "image")
     for node in a, b:
-        shutil.rmtree(node.data)
-        (node.root / "image").rename(node.data)
-        node.launch()
+        _restore_image(node).launch()
     a.wait_ready(), b.wait_ready()
     anna.clone().send(room, "new", "after the restore")
 
@@ -45,7 +51,7 @@ def test_newest_image_stops_serving_and_keeps_the_messages_that_the_majority_has
     # The guide's steps that keep the newest image.
     for node in cluster.running():
         node.kill()
-    c.launch()
+    _restore_image(c).launch()
     eventually(
         lambda: c.cli("cluster", "recover", "--yes", "--not-compromised", check=False, timeout=120).returncode == 0,
         "the node recovers", 60,
@@ -53,3 +59,33 @@ def test_newest_image_stops_serving_and_keeps_the_messages_that_the_majority_has
     c.wait_ready()
     admit_clients(c)
     assert "only on c 29" in _bodies(Client.login(c.port, "anna"), room)
+
+
+@pytest.mark.timeout(240)
+def test_node_with_another_history_in_the_same_terms_stops_serving(context):
+    cluster = Cluster(context, 3, {"partitions": {"count": 1}})
+    a, b, c = cluster.nodes.values()
+    anna = Client.register(a.port, "anna")
+    room = anna.create_room()
+
+    def send_after_restart(nodes, text, count):
+        for node in nodes:
+            node.launch()
+        for node in nodes:
+            node.wait_ready()
+        for number in range(count):
+            anna.clone().send(room, f"{text}{number}", text)
+
+    for node in a, b, c:
+        node.kill()
+        shutil.copytree(node.data, node.root / "image")
+    send_after_restart([a, b, c], "old", 10)
+    for node in c, a, b:
+        node.kill()
+    for node in a, b:
+        _restore_image(node)
+    send_after_restart([a, b], "new", 40)
+    c.launch()
+    eventually(lambda: "-DIVERGED" in c.log_text(), "the node reports the divergence", 60)
+    eventually(lambda: not readiness(c).get("ready"), "the node is unready")
+    cluster.wait_until(lambda status: status["failure_tolerance"] == 0, a)

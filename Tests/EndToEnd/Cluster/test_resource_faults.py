@@ -281,6 +281,7 @@ def test_other_nodes_serve_and_an_alert_names_the_resource(context, kind):
                 until=lambda alerts: re.search(resource.name, str(alerts)), interval=0.5,
             )  # fmt: skip
         eventually(lambda: readiness(faulty).get("ready"), "the node is ready again", 120, interval=0.5)
+        resource.use(cluster, anna.clone())
         eventually(lambda: _alerts_about(healthy, name), "the alert resolves", 120, until=lambda alerts: not alerts)
         cluster.wait_until(lambda status: status["failure_tolerance"] == 1, healthy)
         traffic.finish(allow_failures=True)
@@ -317,3 +318,15 @@ def test_outage_that_all_nodes_share_leaves_them_ready(context):
 
     eventually(observe, "the observation ends", interval=0.5)
     assert "cannot use the LDAP directory" in cluster.nodes["a"].cli("status", check=False).stdout
+
+
+@pytest.mark.timeout(180)
+def test_the_only_node_that_lacks_no_resource_leads(context):
+    cluster = ResourceCluster(context, {"partitions": {"count": 4}})
+    a, b, c = cluster.nodes.values()
+    cluster.move_leaders("b")
+    (c.data / "thumbnails").rename(c.root / "thumbnails")
+    with cluster.broken_files(b.data / "media", hangs=False):
+        eventually(lambda: all(one["leader"] for one in a.status()["partitions"]), "node a leads everything")
+        anna = Client.register(cluster.port, "anna")
+        anna.send(anna.create_room(), "1", "with the votes of the other nodes")

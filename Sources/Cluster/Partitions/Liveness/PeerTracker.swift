@@ -103,10 +103,10 @@ struct PeerTracker: Sendable {
             && spaces[node].map { $0.rawValue < space.rawValue } == true
     }
 
+    func isSlow(_ node: NodeID) -> Bool { impairmentStatus.impairments[node] != nil }
+
     /// Returns whether a node must not lead, because it is slow or lacks a resource.
-    func isImpaired(_ node: NodeID) -> Bool {
-        impairmentStatus.impairments[node] != nil || nodesWithFailedProbes.contains(node)
-    }
+    func isImpaired(_ node: NodeID) -> Bool { isSlow(node) || nodesWithFailedProbes.contains(node) }
 
     /// Returns whether `node` is live and is not about to stop.
     func isStaying(_ node: NodeID) -> Bool { isLive(node) && !stopping.contains(node) }

@@ -9,7 +9,7 @@ extension ReplicaScheduler {
         peerTracker.impairmentStatus = status
     }
 
-    /// Treats the nodes that lack a resource like slow ones. The caller keeps them a minority.
+    /// Sets the nodes that lack a resource. They must not lead, but still vote at full speed.
     package mutating func setNodesWithFailedProbes(_ nodes: Set<NodeID>) {
         peerTracker.nodesWithFailedProbes = nodes
     }
@@ -24,7 +24,7 @@ extension ReplicaScheduler {
         }
         var able: [PartitionID: [ReplicaID]] = [:]
         for node in peerTracker.nodes where running.contains(node) {
-            guard !peerTracker.stopping.contains(node), !peerTracker.isImpaired(node),
+            guard !peerTracker.stopping.contains(node), !peerTracker.isSlow(node),
                 (peerTracker.spaces[node] ?? .critical).rawValue <= space.rawValue,
                 unreached(by: node).allSatisfy(peerTracker.isImpaired)
             else { continue }
@@ -37,8 +37,10 @@ extension ReplicaScheduler {
         }
         return ownPartitions().allSatisfy { id in
             let voters = with(id) { $0.raft.configuration.voters } ?? []
-            let votes = able[id, default: []].count { voters.contains($0) }
-            return 2 * votes > voters.count
+            let others = able[id, default: []].filter(voters.contains)
+            let hasOwnVote = !peerTracker.isSlow(own) && voters.contains { $0.node == own }
+            return 2 * (others.count + (hasOwnVote ? 1 : 0)) > voters.count
+                && !others.allSatisfy { peerTracker.isImpaired($0.node) }
         }
     }
 

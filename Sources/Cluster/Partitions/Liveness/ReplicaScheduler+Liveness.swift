@@ -150,7 +150,7 @@ extension ReplicaScheduler {
     /// then no other node can win an election.
     private mutating func isSpare(_ reading: ClockReading) -> Bool {
         let healthy = peerTracker.nodes.filter {
-            peerTracker.isLive($0) && !peerTracker.isImpaired($0) && isTimely($0, reading)
+            peerTracker.isLive($0) && !peerTracker.isSlow($0) && isTimely($0, reading)
         }
         return hasMajorityInOwnPartitions(healthy)
     }

@@ -7,7 +7,7 @@ package import NodeStorage
 import Observability
 import Partitions
 package import Platform
-import Primitives
+package import Primitives
 import Synchronization
 
 /// A monitor that compares the audit log across nodes. An attacker with one node's root key can
@@ -61,6 +61,9 @@ package final class AuditDivergenceMonitor: Sendable {
     private let last = Mutex(DivergenceResult())
 
     var result: DivergenceResult { last.withLock { $0 } }
+
+    /// Returns whether most nodes have another audit log than this one, and thus another history.
+    package func isOutvoted(_ node: NodeID) -> Bool { result.findings[node] == .outvoted }
 
     /// Starts to receive the digests of other nodes.
     package init(_ links: ClusterLinks) {

@@ -92,11 +92,11 @@ package struct ServingMonitor: Sendable {
         }
     }
 
-    /// Keeps leaderships away from the nodes whose probes fail, unless that would leave no majority
-    /// to which a slow node could hand over.
+    /// Keeps leaderships away from the nodes whose probes fail, unless that would leave no node to
+    /// which a slow node could hand over.
     private func placeLeaders(beside slow: Set<NodeID>) {
         let failing = view.serving.nodesWithFailedProbes
-        let nodes = 2 * failing.union(slow).count <= view.links.reachable.count ? failing : []
+        let nodes = failing.union(slow).count <= view.links.reachable.count ? failing : []
         if avoided.withLock({ exchange(&$0, with: nodes) }) != nodes { node.avoidAsLeaders(nodes) }
     }
 

@@ -220,8 +220,8 @@ package final class AlertService: Sendable {
 
     private func runProbes(_ view: ClusterView) {
         let reports = local.withLock { $0 }
-        let peers = view.links.reachable.filter(\.isUp).map { reports[$0.node]?.alerts }
-        probes.step(peers: peers.map { alerts in { alerts?.hasFailedProbe($0) == true } })
+        let peers = view.links.reachable.filter(\.isUp).compactMap { reports[$0.node]?.alerts }
+        probes.step(peers: peers.filter(\.hasProbes).map { $0.hasFailedProbe })
     }
 
     private func checkLocal(_ view: ClusterView) {

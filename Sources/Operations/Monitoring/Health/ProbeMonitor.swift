@@ -72,7 +72,8 @@ package final class ProbeMonitor: Sendable {
     func step(peers: [(String) -> Bool]) {
         let interval = peers.isEmpty ? aloneMilliseconds : Self.intervalMilliseconds
         let (round, now) = (WallTime.now.milliseconds / interval, MonotonicTime.now)
-        let isDue = lastRound.withLock { exchange(&$0, with: round) ?? round } != round
+        let previous = lastRound.withLock { exchange(&$0, with: round) }
+        let isDue = previous.map { $0 != round } ?? !peers.isEmpty
         states.withLock { states in
             for index in states.indices {
                 if let start = states[index].startedAt {

@@ -56,14 +56,20 @@ package struct ResourceProbe: Sendable {
     /// Returns the probe of a directory that the node writes to, which can be a volume of its own.
     ///
     /// - Parameter isOptional: Whether the node creates the directory only when it needs it.
+    /// - Parameter subdirectory: The place in which the node creates files. The probe restores it.
     package static func directory(
         _ name: String,
         at path: String,
-        isOptional: Bool = false
+        isOptional: Bool = false,
+        subdirectory: String = "."
     ) -> ResourceProbe {
         ResourceProbe("the directory \(name)", .failingDirectory) {
             do throws(SystemFailure) {
-                let file = try OpenFile(path + "/.probe", O_RDWR | O_CREAT | O_NOFOLLOW)
+                mkdir("\(path)/\(subdirectory)", 0o700)
+                let file = try OpenFile(
+                    "\(path)/\(subdirectory)/.probe",
+                    O_RDWR | O_CREAT | O_NOFOLLOW
+                )
                 // Nothing else must find the file, even if one of the next calls hangs.
                 unlink(file.path)
                 try file.write([0], at: 0)
