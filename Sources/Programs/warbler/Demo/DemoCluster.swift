@@ -71,7 +71,7 @@ final class DemoCluster {
         try? removeTree(path)
     }
 
-    /// Writes the join secret, the root keys and the configuration files.
+    /// Writes the join secret, the root keys and the configuration files, and permits a new server.
     func configure() throws {
         let secret = directory + "/join.secret"
         try writeFile(hexadecimal(Entropy.bytes(32)), to: secret, mode: 0o600)
@@ -93,6 +93,7 @@ final class DemoCluster {
             // JSON is valid YAML.
             try writeFile(settings.json(indented: true), to: node.path + ".yaml", mode: 0o600)
         }
+        _ = try run([OfflineNode.daemonPath, "--config", nodes[0].path + ".yaml", "--init"])
     }
 
     // MARK: Processes
