@@ -345,7 +345,7 @@ def _reconfigure(node, **sections):
 def test_failed_snapshot_and_lost_files_reach_the_notifying_node(context):
     webhook = Webhook(context)
     cluster = Cluster(context, 3, _settings(webhook, 1, testing={"alert_hold_seconds": 1, "snapshot_interval_seconds": 1}))
-    a, _, c = cluster.nodes.values()
+    a, b, c = cluster.nodes.values()
     anna = Client.register(a.port, "anna")
     upload(anna, b"a file")
 
@@ -354,8 +354,12 @@ def test_failed_snapshot_and_lost_files_reach_the_notifying_node(context):
                    until=lambda events: events == list(expected), interval=1)  # fmt: skip
 
     _reconfigure(c, storage={"reserve_low_bytes": 1 << 44, "reserve_critical_bytes": 1 << 43})
-    write_until(("firing", "c"))
+    anna.create_room()
+    # A full node stores entries, and so takes snapshots, only while a quorum needs it.
+    b.stop()
+    _await_events(webhook, "raft_snapshot_failed", ("firing", "c"))
     assert alert_list(a)["notifying_node"] != "c"
+    b.start()
     _reconfigure(c, storage={"reserve_low_bytes": 0, "reserve_critical_bytes": 0})
     write_until(("firing", "c"), ("resolved", "c"))
 

@@ -25,7 +25,7 @@ PAGE = Path(__file__).resolve().parents[3] / "Specs/Operate/Disk.md"
 SETTINGS = {**RETENTION_SETTINGS, "storage": {"reserve_low_bytes": 96 << 20, "reserve_critical_bytes": 72 << 20}}
 #: Below the critical reserve. A node must cancel a compaction that needs more temporary space.
 FREE_BYTES = 62 << 20
-MESSAGES, MESSAGE_BYTES = 600, 60_000
+MESSAGES, MESSAGE_BYTES = 900, 60_000
 
 
 def _commands(section, replacements):
@@ -116,8 +116,8 @@ def test_administrators_sign_in_and_free_space_by_shortening_retention(context):
         eventually(lambda: _can_send(anna, held), "writes resume")
         assert message_bodies(anna, held) == {"kept", "new"}
     eventually(
-        lambda: min(free_bytes(node.data) for node in nodes) - FREE_BYTES, "both copies have left the disks",
-        120 + TURN_WAIT_SECONDS,
+        lambda: min(free_bytes(node.data) + (node.data / "ballast").stat().st_size for node in nodes) - FREE_BYTES,
+        "both copies have left the disks", 120 + TURN_WAIT_SECONDS,
         until=lambda freed: freed > 1.7 * MESSAGES * MESSAGE_BYTES,
     )  # fmt: skip
     assert cluster.running() == nodes
@@ -139,15 +139,16 @@ def test_full_nodes_are_replaced_with_larger_ones(context):
     assert not _can_send(anna, room)
     cluster.wait_until(lambda status: f"Free disk space on nodes {', '.join(names)}." in status["next_step"])
 
-    larger = [cluster.add(name) for name in "def"]
-    _assert_full_and_ready(full)
+    larger = []
+    for name, node, new in zip(names, full, "def"):
+        larger.append(cluster.add(new))
+        if new == "d":
+            _assert_full_and_ready(full)
+        (replace,) = _commands("Move to larger nodes", {"node-1": name, "node-4": new})
+        larger[0].cli(*replace, "--yes", timeout=120)
+        node.wait_exit(60)
     with Balancer(context, larger, free_port()) as balancer, anna.clone(balancer.port) as anna:
         eventually(balancer.responds, "the load balancer responds")
-        for name, node in zip(names, full):
-            _, drain, remove = _commands("Move to larger nodes", {"node-1": name})
-            larger[0].cli(*drain, timeout=120)
-            larger[0].cli(*remove, "--yes")
-            node.wait_exit(60)
         _wait_for_space(cluster)
         assert _can_send(anna, room) and message_bodies(anna, room) == {"kept", "new"}
     cluster.wait_until(lambda status: status["failure_tolerance"] == 1)

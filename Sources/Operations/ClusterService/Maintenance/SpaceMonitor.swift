@@ -16,8 +16,7 @@ import Projections
 /// `@unchecked Sendable`: after `start`, the variables are accessed only on the job's queue.
 package final class SpaceMonitor: @unchecked Sendable {
     /// After a start, it takes a moment to learn which peers are up and have space.
-    private static let resumptionMilliseconds: UInt64 = 5_000
-
+    private let earliestResumption = MonotonicTime.now.adding(milliseconds: 5_000)
     private let view: ClusterView
     private let disk: DiskReserve
     private let health: Health
@@ -27,8 +26,6 @@ package final class SpaceMonitor: @unchecked Sendable {
     private var paused: Set<PartitionID> = []
     /// The partitions that are paused, or have not caught up since. They keep the node unready.
     private var incomplete: Set<PartitionID> = []
-    /// The time since which a quorum has needed a paused replica.
-    private var neededSince: MonotonicTime?
     private var node: RocksNode { view.node }
 
     package init(_ view: ClusterView, _ disk: DiskReserve, _ health: Health, _ logger: Logger) {
@@ -61,9 +58,7 @@ package final class SpaceMonitor: @unchecked Sendable {
         guard level == .critical else { return pause([]) }
         let lagging = disk.isExhausted ? node.map.groups.filter(node.isBehind) : []
         let wanted = cluster.partitionsToPause(levels, lagging: Set(lagging))
-        neededSince = wanted.isSuperset(of: paused) ? nil : neededSince ?? .now
-        let needed = neededSince.map { MonotonicTime.now.milliseconds(since: $0) } ?? 0
-        pause(needed < Self.resumptionMilliseconds ? wanted.union(paused) : wanted)
+        pause(.now < earliestResumption ? wanted.union(paused) : wanted)
         // A replica that catches up can use the remaining space within a second.
         if paused.count < node.map.groups.count { run.runAgain(after: .milliseconds(25)) }
     }
