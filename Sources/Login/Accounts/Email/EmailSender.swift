@@ -91,7 +91,9 @@ package final class EmailSender: Sendable {
                 gateway.reading.isReachable($0.id.userID)
             }
         let (error, isIdle) = state.withLock { state in
-            state.schedule.update(queue, isPrimary: led.contains(.control), at: time)
+            // After a failed attempt, the nodes that may reach the server get a head start.
+            let limit = time.subtracting(milliseconds: state.failedAt == nil ? 0 : 2_000)
+            state.schedule.update(queue, isPrimary: led.contains(.control), at: limit)
             return (state.error.take(), state.schedule.isIdle)
         }
         // Reading a long queue must not take more than a tenth of the time.
