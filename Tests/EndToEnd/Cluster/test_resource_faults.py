@@ -211,8 +211,14 @@ def _push_gateway(context):
             member.join(rooms[0])
 
     def await_push(cluster, client):
-        event = notify(cluster, client)
-        gateway.wait_until(lambda _: gateway.events().count(event) == 2, 90)
+        before = cluster.faulty.metric("warbler_push_requests_total")
+
+        def is_pushed_by_the_new_leader():
+            event = notify(cluster, client)
+            gateway.wait_until(lambda _: gateway.events().count(event) >= 2, 90)
+            return cluster.faulty.metric("warbler_push_requests_total") >= before + 2
+
+        eventually(is_pushed_by_the_new_leader, "the faulty node has used the gateway", 90)
 
     return Resource(
         "push gateway", port=gateway.server.server_port, prepare=prepare, provoke=notify, await_use=await_push,

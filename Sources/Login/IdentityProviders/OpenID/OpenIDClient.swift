@@ -53,9 +53,11 @@ package final class OpenIDClient: Sendable {
 
     private var seconds: Double { Double(clocks.wall().milliseconds) / 1_000 }
 
-    /// Throws unless the provider returns its metadata now.
+    /// Throws unless the provider returns its metadata now. It bypasses the cache, in which a
+    /// failure would refuse logins after the outage.
     package func probe() async throws(OpenIDFailure) {
-        _ = try await metadata.value(notOlderThan: Self.aliveMilliseconds)
+        guard let url = provider.metadataURL else { return }
+        _ = try await Self.json(provider.request(.get, url), by: egress)
     }
 
     // MARK: Logging in

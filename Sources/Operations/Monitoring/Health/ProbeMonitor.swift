@@ -15,8 +15,8 @@ package final class ProbeMonitor: Sendable {
     /// together. A node without peers can only raise an alert, and probes less often.
     private static let intervalMilliseconds: UInt64 = 5_000
     private static let timeoutMilliseconds: UInt64 = 4_000
-    /// The time in which the peers report a common outage.
-    private static let reportMilliseconds: UInt64 = 2_000
+    /// The time from the start of a failed check in which the peers report a common outage.
+    private static let reportMilliseconds: UInt64 = 5_500
 
     private struct State {
         let probe: ResourceProbe
@@ -25,6 +25,7 @@ package final class ProbeMonitor: Sendable {
         var failure: (reason: String, since: MonotonicTime)?
         /// Whether the resource works on most nodes. It is false until the peers have reported.
         var isExceptional = false
+        var failsOnAPeer = false
     }
 
     private let states = Mutex<[State]>([])
@@ -76,18 +77,21 @@ package final class ProbeMonitor: Sendable {
         let isDue = previous.map { $0 != round } ?? !peers.isEmpty
         states.withLock { states in
             for index in states.indices {
+                let failing = peers.count { $0(states[index].probe.name) }
+                // An outage can begin between the checks of two nodes.
+                let isNews =
+                    !exchange(&states[index].failsOnAPeer, with: failing > 0) && failing > 0
                 if let start = states[index].startedAt {
                     if now.milliseconds(since: start) >= Self.timeoutMilliseconds {
                         record("no response", in: &states[index])
                     }
-                } else if isDue {
+                } else if isDue || isNews {
                     states[index].startedAt = now
                     start(states[index].probe, at: index)
                 }
                 let age = states[index].failure.map { now.milliseconds(since: $0.since) }
-                let failing = 1 + peers.count { $0(states[index].probe.name) }
                 states[index].isExceptional =
-                    age ?? 0 >= Self.reportMilliseconds && 2 * failing <= peers.count + 1
+                    age ?? 0 >= Self.reportMilliseconds && 2 * (failing + 1) <= peers.count + 1
             }
         }
     }
@@ -100,7 +104,7 @@ package final class ProbeMonitor: Sendable {
             }
             states.withLock { states in
                 let elapsed = MonotonicTime.now.milliseconds(since: states[index].startedAt ?? .now)
-                states[index].startedAt = nil
+                defer { states[index].startedAt = nil }
                 // A late success is no recovery, because a request would have waited as long.
                 guard reason != nil || elapsed < Self.timeoutMilliseconds else { return }
                 record(reason, in: &states[index])
@@ -126,6 +130,6 @@ package final class ProbeMonitor: Sendable {
         } else if reason == nil, state.failure != nil {
             logger.log(.notice, "resource probe recovered", [.name: name])
         }
-        state.failure = reason.map { ($0, state.failure?.since ?? .now) }
+        state.failure = reason.map { ($0, state.failure?.since ?? state.startedAt ?? .now) }
     }
 }
