@@ -22,10 +22,10 @@ from harness.remote_cli import PASSWORD, RemoteUser
 from harness.retention import RETENTION_SETTINGS, message_bodies
 
 PAGE = Path(__file__).resolve().parents[3] / "Specs/Operate/Disk.md"
-SETTINGS = {**RETENTION_SETTINGS, "storage": {"reserve_low_bytes": 96 << 20, "reserve_critical_bytes": 72 << 20}}
+SETTINGS = {**RETENTION_SETTINGS, "storage": {"reserve_low_bytes": 84 << 20, "reserve_critical_bytes": 66 << 20}}
 #: Below the critical reserve. A node must cancel a compaction that needs more temporary space.
 FREE_BYTES = 62 << 20
-MESSAGES, MESSAGE_BYTES = 900, 60_000
+MESSAGES, MESSAGE_BYTES = 680, 60_000
 
 
 def _commands(section, replacements):
@@ -141,7 +141,7 @@ def test_full_nodes_are_replaced_with_larger_ones(context):
 
     larger = []
     for name, node, new in zip(names, full, "def"):
-        larger.append(cluster.add(new))
+        larger.append(cluster.add(new, *larger[:1]))
         if new == "d":
             _assert_full_and_ready(full)
         (replace,) = _commands("Move to larger nodes", {"node-1": name, "node-4": new})
