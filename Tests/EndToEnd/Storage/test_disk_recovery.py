@@ -22,7 +22,7 @@ from harness.remote_cli import PASSWORD, RemoteUser
 from harness.retention import RETENTION_SETTINGS, message_bodies
 
 PAGE = Path(__file__).resolve().parents[3] / "Specs/Operate/Disk.md"
-SETTINGS = {**RETENTION_SETTINGS, "storage": {"reserve_low_bytes": 84 << 20, "reserve_critical_bytes": 66 << 20}}
+SETTINGS = {**RETENTION_SETTINGS, "storage": {"reserve_low_bytes": 76 << 20, "reserve_critical_bytes": 66 << 20}}
 #: Below the critical reserve. A node must cancel a compaction that needs more temporary space.
 FREE_BYTES = 62 << 20
 MESSAGES, MESSAGE_BYTES = 680, 60_000
