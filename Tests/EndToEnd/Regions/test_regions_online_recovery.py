@@ -194,6 +194,7 @@ def test_region_is_recovered_under_load_and_rebuilt_by_following_the_page(contex
         command.result()
     print(f"The first write was accepted {seconds:.1f} s after the command.")
     assert seconds < 60
+    assert plan["complete_until"] <= _recover(survivor, lost)["complete_until"] < (cut_at + 1) * 1000
 
     history = _history(anna, recovered)
     promised = {event for event, at in doomed_load.sent.items() if at < plan["complete_until"] / 1000}

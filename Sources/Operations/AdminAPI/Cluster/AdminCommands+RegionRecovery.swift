@@ -1,6 +1,7 @@
 import AdminProtocol
 import BackupService
 import ClusterService
+import Commands
 import Glibc
 import Homeserver
 import MatrixModel
@@ -49,12 +50,16 @@ extension AdminCommands {
                     + "`warbler cluster recover --region \(region) --yes`."
                 return response
             }
+            store(completeUntil: response.completeUntil, of: region)
             _ = try submit(.startRegionRecovery(StartRegionRecovery(region: region)), to: .control)
             try waiting { [node] in try await node.readBarrier([.control]) }
         }
         if request.confirm { try followRecovery(progress) }
         guard let recovery = try currentRecovery() else { return response }
         response.state = "\(recovery.phase)"
+        if response.completeUntil == nil {
+            response.completeUntil = try storedCompleteUntil(of: region)
+        }
         try addContents(of: recovery.partitions, to: &response)
         response.nextStep =
             recovery.phase == .complete
@@ -62,6 +67,18 @@ extension AdminCommands {
                 + "the region, see `warbler guide Failures#recover-from-region-loss`."
             : advice(during: recovery)
         return response
+    }
+
+    /// Keeps the time for later calls, because the restarted partitions no longer show it. A failure
+    /// must not prevent the recovery.
+    private func store(completeUntil time: Int64?, of region: String) {
+        let metadata = SetAuditMetadata("recovered/\(region)", time.map(String.init) ?? "")
+        _ = AuditScope.recording(nil) { try? submit(.setAuditMetadata(metadata), to: .audit) }
+    }
+
+    private func storedCompleteUntil(of region: String) throws(AdminFailure) -> Int64? {
+        try reading { try node.view().reader(.audit).auditMetadata("recovered/\(region)") }
+            .flatMap { Int64($0) }
     }
 
     private func currentRecovery() throws(AdminFailure) -> RegionRecoveryRow? {
