@@ -207,3 +207,22 @@ def test_user_whom_the_provider_refuses_is_locked_until_the_next_sign_in(context
         eventually(lambda: not is_locked(bot), "the account is unlocked")
         actions = three.nodes["c"].cli("audit", "list", "--json").stdout
         assert "oidc.lock" in actions, actions
+
+
+@pytest.mark.timeout(240)
+def test_revalidation_withdraws_a_role_and_shows_its_failures(context):
+    base = f"http://127.0.0.1:{free_port()}"
+    with Lemonldap(context.scratch / "provider", free_port(), f"{base}{PAGES}/callback/company") as provider:
+        settings = provider_settings(provider.issuer)
+        settings["oidc_providers"][0] |= {"groups_claim": "teams", "roles": ["moderator=Sales"]}
+        settings |= {"server": {"public_base_url": base}, **FEW}
+        settings |= {"login": {"oidc_revalidation_seconds": 1}, "testing": {"alert_hold_seconds": 1}}
+        node = context.node(settings=settings).start()
+        provider.send_teams(["Sales"])
+        _my_account([node.port], base, provider)
+        requests = provider.token_requests()
+        eventually(lambda: provider.token_requests() > requests + 2, "the provider has revalidated the user twice")
+        assert "@dwho:" in node.cli("role", "list").stdout
+        provider.send_teams(None)
+        eventually(lambda: "@dwho:" not in node.cli("role", "list").stdout, "the role is withdrawn", 90)
+    eventually(lambda: "to revalidate users" in node.cli("status").stdout, "the status shows the failure", 90)

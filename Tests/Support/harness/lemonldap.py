@@ -143,12 +143,15 @@ class Lemonldap:
         return location
 
     def send_teams(self, teams):
-        """Restarts the provider with the claim `teams` for all users. It omits an empty claim."""
+        """Restarts the provider with the claim `teams` for all users. It omits an empty claim.
+
+        Existing sessions keep their teams, unless `teams` is None.
+        """
         self.stop()
         path = self.folder / "conf" / "lmConf-1.json"
         settings = json.loads(path.read_text())
-        settings["macros"]["teams"] = repr("; ".join(teams))
-        settings["oidcRPMetaDataExportedVars"]["warbler"]["teams"] = "teams"
+        settings["macros"]["teams"] = repr("; ".join(teams or []))
+        settings["oidcRPMetaDataExportedVars"]["warbler"]["teams"] = "noTeams" if teams is None else "teams"
         settings["oidcRPMetaDataOptionsExtraClaims"] = {"warbler": {"profile": "name preferred_username teams"}}
         path.write_text(json.dumps(settings))
         shutil.rmtree(self.folder / "cache")

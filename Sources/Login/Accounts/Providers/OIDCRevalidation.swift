@@ -125,7 +125,8 @@ extension AccountService {
         return true
     }
 
-    /// Redeems the stored refresh token of an identity and stores the result.
+    /// Redeems the stored refresh token of an identity and stores the result. It also withdraws a
+    /// role that the user's groups no longer grant. Only a login grants or renews a role.
     fileprivate func revalidate(
         _ identity: ExternalIdentity,
         of user: UserID,
@@ -135,13 +136,21 @@ extension AccountService {
             let token = old.refreshToken
         else { return }
         var new = old
-        new.refreshToken = try await client.revalidate(token)
+        let holder = try RoleDirectory(gateway).localHolder(user)
+        let hasGroupRole = holder.role != .user && holder.row.provider == identity.provider
+        let result = try await client.revalidate(token, readsGroups: hasGroupRole)
+        new.refreshToken = result?.token
         new.confirmedAt = new.refreshToken == nil ? .zero : gateway.time
         // To limit writes, an unchanged token is stored again only twice a day.
         let isRecent = new.confirmedAt.milliseconds(since: old.confirmedAt) < 12 * 3_600_000
-        if new.refreshToken == token, isRecent { return }
         // A sign-in since the token was read takes precedence over this result.
-        try await store(new, of: user, replacing: old.confirmedAt)
+        if new.refreshToken != token || !isRecent {
+            try await store(new, of: user, replacing: old.confirmedAt)
+        }
+        guard let found = result?.user, found.subject == identity.subject,
+            !(found.role.flatMap { Role(name: $0) } ?? .user).includes(holder.role)
+        else { return }
+        try await GroupRoles(gateway).syncGroupRole(identity.provider, giving: nil, to: user)
     }
 }
 

@@ -129,9 +129,13 @@ package final class OpenIDClient: Sendable {
 
     /// Checks whether the provider still accepts the user to whom it issued `refreshToken`.
     ///
+    /// - Parameter readsGroups: Whether to return the user, if the response shows the user's groups.
     /// - Returns: The refresh token for the next check, or nil if the provider refuses the user.
     /// - SeeAlso: OpenID Connect Core 1.0, "Using Refresh Tokens".
-    package func revalidate(_ refreshToken: String) async throws(OpenIDFailure) -> String? {
+    package func revalidate(
+        _ refreshToken: String,
+        readsGroups: Bool
+    ) async throws(OpenIDFailure) -> (token: String, user: ExternalUser?)? {
         let grant: [(name: String, value: String)] = [
             ("grant_type", "refresh_token"), ("refresh_token", refreshToken),
         ]
@@ -142,7 +146,20 @@ package final class OpenIDClient: Sendable {
         guard tokens["access_token"]?.string != nil else {
             throw .unavailable("the provider's token endpoint returned no access token")
         }
-        return Self.refreshToken(in: tokens) ?? refreshToken
+        // The provider may have replaced the token, so no later failure must discard the response.
+        let user = readsGroups ? try? await refreshedUser(in: tokens) : nil
+        return (Self.refreshToken(in: tokens) ?? refreshToken, user)
+    }
+
+    /// Returns the user of a refreshed ID token, or nil if the user's groups are unknown.
+    private func refreshedUser(in tokens: JSONValue) async throws -> ExternalUser? {
+        guard let text = tokens["id_token"]?.string else { return nil }
+        let claims = try await claims(of: text)
+        try claims.checkOrigin(provider, now: seconds)
+        let complete =
+            claims.values[provider.groupsClaim] != nil
+            ? claims.values : await userInfo(of: claims, by: tokens, try await metadata.value())
+        return try complete.map { try claims.user(at: provider, supplementedBy: $0) }
     }
 
     private static func refreshToken(in tokens: JSONValue) -> String? {

@@ -24,7 +24,7 @@ package struct TokenClaims: Sendable {
 
     /// Checks the claims that every token needs: the issuer, the audience and the start of
     /// validity.
-    private func checkOrigin(_ provider: OpenIDProvider, now: Double) throws(JWTError) {
+    func checkOrigin(_ provider: OpenIDProvider, now: Double) throws(JWTError) {
         guard values["iss"]?.string?.sameBytes(as: provider.issuer) == true else { throw .issuer }
         let audience: [JSONValue] =
             switch values["aud"] {
