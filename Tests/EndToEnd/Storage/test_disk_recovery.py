@@ -13,7 +13,7 @@ from harness.browser import Browser
 from harness.console import LOGIN, Session
 from harness.eventually import eventually
 from harness.faults import FaultCluster
-from harness.full_disk import fill_disk, free_bytes
+from harness.full_disk import free_bytes
 from harness.haproxy import Balancer
 from harness.matrix import Client, Refused
 from harness.node import free_port
@@ -22,10 +22,12 @@ from harness.remote_cli import PASSWORD, RemoteUser
 from harness.retention import RETENTION_SETTINGS, message_bodies
 
 PAGE = Path(__file__).resolve().parents[3] / "Specs/Operate/Disk.md"
-SETTINGS = {**RETENTION_SETTINGS, "storage": {"reserve_low_bytes": 76 << 20, "reserve_critical_bytes": 66 << 20}}
+SETTINGS = {**RETENTION_SETTINGS, "storage": {"reserve_low_bytes": 96 << 20, "reserve_critical_bytes": 72 << 20}}
 #: Below the critical reserve. A node must cancel a compaction that needs more temporary space.
 FREE_BYTES = 62 << 20
-MESSAGES, MESSAGE_BYTES = 680, 60_000
+#: The space that a node releases below the critical reserve, and takes back before it leaves that level.
+BALLAST_BYTES = 36 << 20
+MESSAGES, MESSAGE_BYTES = 600, 60_000
 
 
 def _commands(section, replacements):
@@ -45,7 +47,11 @@ def _can_send(client, room):
 def _fill(nodes):
     def is_critical(node):
         # A compaction that is still running can free space.
-        fill_disk(node.data.parent, FREE_BYTES, uuid.uuid4().hex)
+        released = 0 if (node.data / "ballast").exists() else BALLAST_BYTES
+        if (excess := free_bytes(node.data) - FREE_BYTES - released) > 0:
+            # One call, because the node releases its ballast while a slower loop still runs.
+            with open(node.data.parent / uuid.uuid4().hex, "wb") as filler:
+                os.posix_fallocate(filler.fileno(), 0, excess)
         return node.metric("warbler_disk_state") == 2
 
     eventually(lambda: all([is_critical(node) for node in nodes]), "all disks are below the critical reserve")
@@ -116,8 +122,8 @@ def test_administrators_sign_in_and_free_space_by_shortening_retention(context):
         eventually(lambda: _can_send(anna, held), "writes resume")
         assert message_bodies(anna, held) == {"kept", "new"}
     eventually(
-        lambda: min(free_bytes(node.data) + (node.data / "ballast").stat().st_size for node in nodes) - FREE_BYTES,
-        "both copies have left the disks", 120 + TURN_WAIT_SECONDS,
+        lambda: min(free_bytes(node.data) for node in nodes) - FREE_BYTES, "both copies have left the disks",
+        120 + TURN_WAIT_SECONDS,
         until=lambda freed: freed > 1.7 * MESSAGES * MESSAGE_BYTES,
     )  # fmt: skip
     assert cluster.running() == nodes
