@@ -60,8 +60,8 @@ def _fill(nodes):
 def _assert_full_and_ready(nodes):
     for node in nodes:
         assert node.metric("warbler_disk_state") == 2
-        with node.connect() as connection:
-            assert connection.request("GET", "/readyz").status == 200
+        # A node pauses until it has learned that the other disks are full too.
+        node.wait_ready(10)
 
 
 def _wait_for_space(cluster):
