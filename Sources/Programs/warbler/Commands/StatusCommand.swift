@@ -86,7 +86,6 @@ struct StatusSummary {
         problems += (status.problems ?? []).filter { $0 != Degradation.faultyReplica.name }.map(
             describe
         )
-        if problems.isEmpty, status.failedProbes != nil { problems.append("a resource is failing") }
         if let cluster = status.cluster {
             problems += (cluster.degradedPeers ?? []).map { "node \($0) degraded" }
             let down = cluster.nodes - cluster.nodesUp
@@ -107,6 +106,7 @@ struct StatusSummary {
         if status.mediaStore?.healthy == false { problems.append("media store unhealthy") }
         let lostFiles = status.node?.media.lost ?? 0
         if lostFiles > 0 { problems.append("\(counted(lostFiles, "media file")) lost") }
+        if problems.isEmpty, status.failedProbes != nil { problems.append("a resource is failing") }
         if let alerts = status.alerts {
             problems.append("firing alerts: " + alerts.joined(separator: ", "))
         }
