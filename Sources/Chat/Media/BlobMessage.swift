@@ -5,7 +5,6 @@ package import Primitives
 /// under the same name, and a node that lacks the file requests it in chunks.
 package struct BlobMessage: PeerPayload {
     package static var kind: UInt8 { 13 }
-    package static var introduced: FeatureLevel { .first }
     package var lane: PeerLane { .blobs }
     /// The recipient verifies a file against its hash.
     package func mayComeFrom(_ node: NodeID) -> Bool { true }

@@ -4,7 +4,6 @@ package import Primitives
 /// voters safely.
 package struct FileProgress: PeerPayload {
     package static var kind: UInt8 { 53 }
-    package static var introduced: FeatureLevel { .integrations }
     package var lane: PeerLane { .requests }
     /// A node reports only its own files.
     package func mayComeFrom(_ node: NodeID) -> Bool { true }

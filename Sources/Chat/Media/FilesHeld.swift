@@ -4,7 +4,6 @@ package import Primitives
 /// holds. Nodes exchange it before one of them is removed.
 package struct FilesHeld: PeerPayload {
     package static var kind: UInt8 { 14 }
-    package static var introduced: FeatureLevel { .first }
     package var lane: PeerLane { .requests }
     /// A node counts only its own files.
     package func mayComeFrom(_ node: NodeID) -> Bool { true }

@@ -4,7 +4,6 @@ package import Primitives
 /// One node's view of the media store, which it broadcasts every second while a store exists.
 package struct MediaStoreReport: PeerPayload {
     package static var kind: UInt8 { 65 }
-    package static var introduced: FeatureLevel { .integrations }
     package var lane: PeerLane { .requests }
     /// A node reports only about itself.
     package func mayComeFrom(_ node: NodeID) -> Bool { true }

@@ -3,7 +3,6 @@ package import Primitives
 /// A node's state of the built-in alerts, which it sends to all peers every second.
 package struct AlertGossip: PeerPayload {
     package static var kind: UInt8 { 31 }
-    package static var introduced: FeatureLevel { .first }
     package var lane: PeerLane { .requests }
     /// Any node may raise an alert.
     package func mayComeFrom(_ node: NodeID) -> Bool { true }

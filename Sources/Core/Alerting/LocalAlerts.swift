@@ -5,7 +5,6 @@ package import Primitives
 /// every second, because any peer can become the notifying node.
 package struct LocalAlerts: PeerPayload {
     package static var kind: UInt8 { 50 }
-    package static var introduced: FeatureLevel { .integrations }
     package var lane: PeerLane { .requests }
     /// The message is stored under the ID of the node that sent it.
     package func mayComeFrom(_ node: NodeID) -> Bool { true }

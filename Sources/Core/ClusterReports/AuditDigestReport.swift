@@ -4,7 +4,6 @@ package import Primitives
 /// A digest of the audit log on the sender's disk, broadcast to all peers every few seconds.
 package struct AuditDigestReport: PeerPayload {
     package static var kind: UInt8 { 19 }
-    package static var introduced: FeatureLevel { .first }
     package var lane: PeerLane { .requests }
     /// A report is stored under the ID of the node that sent it.
     package func mayComeFrom(_ node: NodeID) -> Bool { true }

@@ -4,7 +4,6 @@ package import Primitives
 /// The state of a node that heartbeats do not carry. Each node sends it to all peers every two seconds.
 package struct NodeReport: PeerPayload {
     package static var kind: UInt8 { 29 }
-    package static var introduced: FeatureLevel { .first }
     package var requiredLevel: FeatureLevel { resources == nil ? .first : .integrations }
     package var lane: PeerLane { .requests }
     /// A report is stored under the ID of the node that sent it.

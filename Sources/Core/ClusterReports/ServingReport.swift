@@ -3,7 +3,6 @@ package import Primitives
 /// A node's ability to serve clients, which it sends to all peers twice per second.
 package struct ServingReport: PeerPayload {
     package static var kind: UInt8 { 47 }
-    package static var introduced: FeatureLevel { .integrations }
     /// Forwarded client requests must not delay a report.
     package var lane: PeerLane { .liveness }
     /// A report is stored under the ID of the node that sent it.

@@ -4,7 +4,6 @@ package import Primitives
 /// beforehand.
 package struct SharedSettings: PeerPayload {
     package static var kind: UInt8 { 6 }
-    package static var introduced: FeatureLevel { .first }
     package var lane: PeerLane { .requests }
     /// The settings are stored under the ID of the node that sent them.
     package func mayComeFrom(_ node: NodeID) -> Bool { true }

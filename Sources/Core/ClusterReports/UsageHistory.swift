@@ -41,7 +41,6 @@ package struct NodeUsage: Hashable, Sendable {
 /// sends it to each peer that connects, which fills the gap of the peer's downtime.
 package struct UsageHistory: PeerPayload {
     package static var kind: UInt8 { 30 }
-    package static var introduced: FeatureLevel { .first }
     package var lane: PeerLane { .requests }
     /// Every node records the usage of the whole cluster.
     package func mayComeFrom(_ node: NodeID) -> Bool { true }

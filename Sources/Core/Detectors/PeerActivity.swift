@@ -5,7 +5,6 @@ package import Primitives
 /// that anomaly detection counts an attack on several nodes as one.
 package struct PeerActivity: PeerPayload {
     package static var kind: UInt8 { 33 }
-    package static var introduced: FeatureLevel { .first }
     package var lane: PeerLane { .requests }
     /// Any node may report the activity of its clients.
     package func mayComeFrom(_ node: NodeID) -> Bool { true }

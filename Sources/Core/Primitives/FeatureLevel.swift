@@ -8,14 +8,15 @@ package struct FeatureLevel: Sendable, Hashable, Comparable, CustomStringConvert
 
     package init(_ raw: UInt8) { self.raw = raw }
 
-    /// The formats of release 0.9.0.
+    /// The formats of release 0.9.0. No node runs at this level, but old data can record it.
     package static let first = FeatureLevel(1)
 
-    /// The formats of release 0.10.0, which adds the facts and commands of integrations.
-    package static let integrations = FeatureLevel(2)
+    /// The lowest level at which the current release runs: the formats of release 0.10.0. A format
+    /// that declares no level belongs to it.
+    package static let lowest = FeatureLevel(2)
 
-    /// The highest level of the current release.
-    package static let latest = integrations
+    /// The highest level of the current release, at which a new cluster starts.
+    package static let latest = FeatureLevel(3)
 
     #if TEST_FEATURE_LEVEL
     /// The level of `Release.next`. It adds one fact and one command.
@@ -34,11 +35,12 @@ package struct Release: Sendable, Hashable {
     package var levels: ClosedRange<FeatureLevel>
 
     /// The release that these sources build.
-    package static let current = Release(version: "0.11.0", levels: .first ... .latest)
+    package static let current = Release(version: "0.11.0", levels: .lowest ... .latest)
 
     #if TEST_FEATURE_LEVEL
-    /// The predecessor of the current release, from which tests upgrade.
-    package static let previous = Release(version: "0.9.0", levels: .first ... .first)
+    /// An imitation of the current release's predecessor. Tests create a cluster with it in order to
+    /// run the current release before finalization.
+    package static let previous = Release(version: "0.10.0", levels: .lowest ... .lowest)
 
     /// An imaginary successor of the current release, to which tests upgrade.
     package static let next = Release(version: "0.11.1-test", levels: .latest ... .test)

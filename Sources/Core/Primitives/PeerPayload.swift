@@ -19,6 +19,8 @@ package protocol PeerPayload: Versioned {
 }
 
 extension PeerPayload {
+    package static var introduced: FeatureLevel { .lowest }
+
     package var requiredLevel: FeatureLevel { Self.introduced }
 
     package var reservedBytes: Int { 128 }

@@ -4,7 +4,6 @@ package import Primitives
 /// that the other nodes can report it while the target does not respond.
 package struct BackupConfirmation: PeerPayload {
     package static var kind: UInt8 { 40 }
-    package static var introduced: FeatureLevel { .integrations }
     package var lane: PeerLane { .requests }
     /// The message does not name its sender.
     package func mayComeFrom(_ node: NodeID) -> Bool { true }

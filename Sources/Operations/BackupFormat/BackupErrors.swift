@@ -5,7 +5,6 @@ package import Primitives
 /// errors, which shows that a node is shipping.
 package struct BackupErrors: PeerPayload {
     package static var kind: UInt8 { 15 }
-    package static var introduced: FeatureLevel { .first }
     package var lane: PeerLane { .requests }
     /// The errors are displayed with the node that sent them.
     package func mayComeFrom(_ node: NodeID) -> Bool { true }

@@ -6,7 +6,7 @@ package struct RowLayout: Hashable, Sendable, CustomStringConvertible {
     package let raw: UInt32
     package init(_ raw: UInt32) { self.raw = raw }
 
-    /// The layout of release 0.9.0.
+    /// The oldest layout that stored data can have.
     private static let first = RowLayout(9)
     /// The layout of the current release.
     ///
@@ -20,9 +20,9 @@ package struct RowLayout: Hashable, Sendable, CustomStringConvertible {
     /// The layout that each feature level introduced, oldest first.
     private static let history: [(level: FeatureLevel, layout: RowLayout)] = {
         #if TEST_FEATURE_LEVEL
-        [(.first, first), (.test, test)]
+        [(.lowest, first), (.test, test)]
         #else
-        [(.first, first)]
+        [(.lowest, first)]
         #endif
     }()
 
@@ -32,7 +32,7 @@ package struct RowLayout: Hashable, Sendable, CustomStringConvertible {
     }
 
     /// The lowest feature level at which Raft snapshots may have this layout.
-    package var level: FeatureLevel { Self.history.first { $0.layout == self }?.level ?? .first }
+    package var level: FeatureLevel { Self.history.first { $0.layout == self }?.level ?? .lowest }
 
     /// Returns whether `convert` accepts rows that have the layout `source`.
     package func canConvert(from source: RowLayout) -> Bool {

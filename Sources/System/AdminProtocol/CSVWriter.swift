@@ -52,7 +52,7 @@ package enum CSVWriter {
         let rows = users.map { user -> [String] in
             [
                 String(user.userID.localpart), user.displayName ?? "", user.email ?? "",
-                user.groups.joined(separator: ";"), user.role, user.status?.rawValue ?? "",
+                user.groups.joined(separator: ";"), user.role, user.status.rawValue,
                 "\(user.mfaEnabled)", time(user.createdAt), time(user.lastActiveAt),
                 user.kind?.rawValue ?? "", time(user.expiresAt), user.region ?? "",
             ]
@@ -68,7 +68,7 @@ package enum CSVWriter {
         ]
         let rows = rooms.map { room -> [String] in
             [
-                room.roomID.raw, room.name ?? "", room.alias ?? "", room.kind?.rawValue ?? "",
+                room.roomID.raw, room.name ?? "", room.alias ?? "", room.kind.rawValue,
                 "\(room.joinedMembers)", "\(room.events)", time(room.lastActiveAt),
                 "\(room.encrypted)", room.region ?? "", room.retention, "\(room.held)",
                 "\(room.archived)", "\(room.erased)",

@@ -1,3 +1,5 @@
+import Primitives
+
 /// A section of the file that is a list of entries with the same keys.
 package struct ListSection: Sendable {
     package let name: String
@@ -12,6 +14,8 @@ package struct ListSection: Sendable {
     /// Sets a value, given the index of the entry and the index of the key.
     let apply: @Sendable (inout Configuration, Int, Int, RawValue) throws(SettingProblem) -> Void
     let show: @Sendable (Configuration, Int, Int) -> String
+    /// Returns the keys whose value in some entry needs a feature level above the given one.
+    let refusedKeys: @Sendable (Configuration, FeatureLevel) -> [String]
     /// The description of each key, in the order of `keys`.
     package let keyDocumentation: [String]
     /// The default of each key as YAML, in the order of `keys`.
@@ -40,6 +44,13 @@ package struct ListSection: Sendable {
             try settings[key].apply(&configuration[keyPath: field][entry], value)
         }
         show = { settings[$2].show($0[keyPath: field][$1]) }
+        refusedKeys = { configuration, level in
+            settings.filter { setting in
+                configuration[keyPath: field].contains {
+                    setting.isRefused(at: level, in: $0, defaults: empty)
+                }
+            }.map(\.path)
+        }
     }
 
     /// Returns the section as lines of YAML. See `Configuration.text` for the parameters.

@@ -1,4 +1,4 @@
-import Primitives
+package import Primitives
 
 /// The unparsed value of one key, from the file, an environment variable or a flag.
 enum RawValue: Sendable, Equatable {
@@ -28,10 +28,24 @@ package struct Setting<Root: Sendable>: Sendable {
     /// The dotted key, such as `server.name`. In a list entry it is the key alone.
     package let path: String
     package let documentation: String
+    /// The feature level that introduced the setting. Below that level, it must keep its default.
+    package internal(set) var introduced = FeatureLevel.lowest
     let apply: @Sendable (inout Root, RawValue) throws(SettingProblem) -> Void
     package let show: @Sendable (Root) -> String
 
     typealias Field<Value> = any WritableKeyPath<Root, Value> & Sendable
+
+    /// Returns the setting with the feature level that introduced it.
+    func since(_ level: FeatureLevel) -> Setting {
+        var setting = self
+        setting.introduced = level
+        return setting
+    }
+
+    /// Returns whether the setting needs a level above `level` for its value in `root`.
+    func isRefused(at level: FeatureLevel, in root: Root, defaults: Root) -> Bool {
+        introduced > level && show(root) != show(defaults)
+    }
 
     static func integer(
         _ path: String,

@@ -234,7 +234,7 @@ struct RestoreRuleTests {
     )
     func nothingAppended() {
         let rules = [
-            "undo", "undoAccount", "undoRoom", "undoFinalization", "stopBackups", "keepAuditLog",
+            "undo", "undoAccount", "undoRoom", "keepFinalization", "stopBackups", "keepAuditLog",
             "keepKeys", "followRoom", "undoReactivation", "revokeJoinToken",
         ]
         for rule in rules {

@@ -14,7 +14,6 @@ package enum Impairment: String, Sendable {
 /// second. Unlike a support request, a report does not wait for the disk.
 package struct LatencyReport: PeerPayload {
     package static var kind: UInt8 { 60 }
-    package static var introduced: FeatureLevel { .integrations }
     package var lane: PeerLane { .liveness }
     package func mayComeFrom(_ node: NodeID) -> Bool { from == node }
 

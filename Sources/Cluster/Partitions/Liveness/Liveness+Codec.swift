@@ -6,7 +6,6 @@ package import Primitives
 /// The wire encoding of the liveness messages: support requests, support responses and heartbeats.
 extension SupportRequest: PeerPayload {
     package static var kind: UInt8 { 16 }
-    package static var introduced: FeatureLevel { .first }
     package var lane: PeerLane { .liveness }
     package func mayComeFrom(_ node: NodeID) -> Bool { from == node }
 
@@ -38,7 +37,6 @@ extension SupportRequest: PeerPayload {
 
 extension SupportResponse: PeerPayload {
     package static var kind: UInt8 { 17 }
-    package static var introduced: FeatureLevel { .first }
     package var lane: PeerLane { .liveness }
     package func mayComeFrom(_ node: NodeID) -> Bool { from == node }
 
@@ -63,7 +61,6 @@ extension SupportResponse: PeerPayload {
 
 extension CoalescedHeartbeat: PeerPayload {
     package static var kind: UInt8 { 18 }
-    package static var introduced: FeatureLevel { .first }
     package var lane: PeerLane { .liveness }
     package var reservedBytes: Int { 32 + 32 * replicas.count }
     package func mayComeFrom(_ node: NodeID) -> Bool { from == node }

@@ -7,7 +7,6 @@ package import Primitives
 /// and after it has lost acknowledged writes.
 package struct AddReplicaRequest: PeerPayload {
     package static var kind: UInt8 { 10 }
-    package static var introduced: FeatureLevel { .first }
     package var lane: PeerLane { .requests }
     package func mayComeFrom(_ node: NodeID) -> Bool { replicas.allSatisfy { $0.id.node == node } }
 

@@ -5,7 +5,6 @@ package import Raft
 /// A request for copies of log entries that are corrupt on the sender.
 package struct RepairRequest: PeerPayload {
     package static var kind: UInt8 { 11 }
-    package static var introduced: FeatureLevel { .first }
     package var lane: PeerLane { .requests }
     package func mayComeFrom(_ node: NodeID) -> Bool { from == node }
 
@@ -47,7 +46,6 @@ package struct RepairRequest: PeerPayload {
 /// chain.
 package struct RepairResponse: PeerPayload {
     package static var kind: UInt8 { 12 }
-    package static var introduced: FeatureLevel { .first }
     package var lane: PeerLane { .requests }
     /// The recipient verifies the entries before it uses them.
     package func mayComeFrom(_ node: NodeID) -> Bool { true }

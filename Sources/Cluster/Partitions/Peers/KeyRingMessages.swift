@@ -5,7 +5,6 @@ package import Primitives
 /// identifies the messages that contain keys.
 extension KeyRingSyncMessage: PeerPayload {
     package static var kind: UInt8 { 24 }
-    package static var introduced: FeatureLevel { .first }
     package var lane: PeerLane { .requests }
     /// A buffer that grows would leave a copy of the keys in freed memory.
     package var reservedBytes: Int { bytesMax }
@@ -14,7 +13,6 @@ extension KeyRingSyncMessage: PeerPayload {
 
 extension KeyDestructionRequest: PeerPayload {
     package static var kind: UInt8 { 25 }
-    package static var introduced: FeatureLevel { .first }
     package var lane: PeerLane { .requests }
     package func mayComeFrom(_ node: NodeID) -> Bool { from.node == node }
 }

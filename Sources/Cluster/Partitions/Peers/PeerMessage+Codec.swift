@@ -67,7 +67,6 @@ extension PeerMessage {
 struct RaftEnvelope: PeerPayload {
     static var kind: UInt8 { 1 }
     /// The levels of the facts in the entries were checked when the facts were proposed.
-    static var introduced: FeatureLevel { .first }
     var lane: PeerLane {
         switch message.kind {
         case .append, .appendResponse, .snapshot, .propose: .log

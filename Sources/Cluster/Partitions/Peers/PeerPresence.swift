@@ -10,7 +10,6 @@ package import Primitives
 /// Times are elapsed milliseconds, because the clocks of two nodes never agree.
 package struct PeerPresence: PeerPayload {
     package static var kind: UInt8 { 7 }
-    package static var introduced: FeatureLevel { .first }
     package var lane: PeerLane { .requests }
     package var reservedBytes: Int { 32 + 64 * users.count }
     package func mayComeFrom(_ node: NodeID) -> Bool { from == node }

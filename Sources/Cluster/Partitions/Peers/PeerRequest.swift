@@ -3,7 +3,6 @@ package import Primitives
 /// A request for a partition's leader, with the node and number to which the outcome is returned.
 package struct PeerRequest: PeerPayload {
     package static var kind: UInt8 { 2 }
-    package static var introduced: FeatureLevel { .first }
     package var lane: PeerLane { .requests }
     package var reservedBytes: Int { 1_024 }
     package func mayComeFrom(_ node: NodeID) -> Bool { from == node }
@@ -39,7 +38,6 @@ package struct PeerRequest: PeerPayload {
 /// The outcome of a `PeerRequest`, returned to the node that sent it.
 package struct PeerOutcome: PeerPayload {
     package static var kind: UInt8 { 3 }
-    package static var introduced: FeatureLevel { .first }
     package var lane: PeerLane { .requests }
     /// An outcome carries an ID that only the recipient of the request knew.
     package func mayComeFrom(_ node: NodeID) -> Bool { true }

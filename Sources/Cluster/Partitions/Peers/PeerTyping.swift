@@ -6,7 +6,6 @@ package import Primitives
 /// state expires automatically.
 package struct PeerTyping: PeerPayload {
     package static var kind: UInt8 { 4 }
-    package static var introduced: FeatureLevel { .first }
     package var lane: PeerLane { .requests }
     /// Any node may report that one of its clients is typing.
     package func mayComeFrom(_ node: NodeID) -> Bool { true }

@@ -4,7 +4,6 @@ package import Primitives
 /// still need. Every node keeps those entries, because any node may have to ship them.
 package struct ShippedEnds: PeerPayload {
     package static var kind: UInt8 { 27 }
-    package static var introduced: FeatureLevel { .first }
     package var lane: PeerLane { .requests }
     /// Any node may ship the backups.
     package func mayComeFrom(_ node: NodeID) -> Bool { true }

@@ -6,7 +6,6 @@ package import Projections
 /// second and whenever the progress changes. Each report replaces the previous one.
 package struct SnapshotReport: PeerPayload {
     package static var kind: UInt8 { 26 }
-    package static var introduced: FeatureLevel { .first }
     package var lane: PeerLane { .requests }
     package func mayComeFrom(_ node: NodeID) -> Bool { from == node }
 

@@ -5,7 +5,6 @@ package import Primitives
 /// can respond.
 package struct SnapshotTransferMessage: PeerPayload {
     package static var kind: UInt8 { 28 }
-    package static var introduced: FeatureLevel { .first }
     package var lane: PeerLane { .blobs }
     package func mayComeFrom(_ node: NodeID) -> Bool { from == node }
 

@@ -4,7 +4,6 @@ package import Primitives
 /// in its own memory, so a lost message makes one node slightly more permissive.
 package struct SpentLimit: PeerPayload {
     package static var kind: UInt8 { 5 }
-    package static var introduced: FeatureLevel { .first }
     package var lane: PeerLane { .requests }
     /// Any node may report rate limit usage.
     package func mayComeFrom(_ node: NodeID) -> Bool { true }

@@ -4,8 +4,6 @@ package import Primitives
 /// A fact that creates an account. The credentials are encrypted with the user key.
 package struct AccountCreated: FactPayload {
     package static var kind: UInt8 { 30 }
-    package static var introduced: FeatureLevel { .first }
-    package var requiredLevel: FeatureLevel { kind.requiredLevel }
     package var restoreRule: RestoreRule { .undoAccount(self) }
     package var userID: UserID
     package var keyID: UInt64

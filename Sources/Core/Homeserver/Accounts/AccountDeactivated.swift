@@ -5,7 +5,6 @@ package import Primitives
 /// key is also being destroyed.
 package struct AccountDeactivated: FactPayload {
     package static var kind: UInt8 { 32 }
-    package static var introduced: FeatureLevel { .first }
     package var restoreRule: RestoreRule { .sessions(.lockUnlessErased(self)) }
     package var userID: UserID
     package var erased: Bool

@@ -5,7 +5,7 @@ package import Primitives
 package enum AccountKind: Sendable, Hashable, Comparable {
     /// A contractor or partner, who finds only their own rooms and the members of those rooms.
     case external(until: WallTime)
-    /// A bot, a self-registered account, or an account from feature level 1.
+    /// A bot, a self-registered account, or an account that is older than the other kinds.
     case other
     /// A member of the built-in group.
     case staff
@@ -16,11 +16,10 @@ package enum AccountKind: Sendable, Hashable, Comparable {
     /// Whether the account belongs to a contractor or partner.
     package var isExternal: Bool { expiresAt != nil }
 
-    var requiredLevel: FeatureLevel { self == .other ? .first : .integrations }
 }
 
 extension ByteWriter {
-    /// Writes a value below 64 with a kind in the top bits. `other` has the encoding of release 0.9.0.
+    /// Writes a value below 64 with a kind in the top bits. They are zero for `other`.
     mutating func u8(_ value: UInt8, with kind: AccountKind) {
         switch kind {
         case .other: u8(value)
@@ -50,7 +49,6 @@ extension ByteReader {
 /// A fact that changes the kind of an account, or its expiry time.
 package struct AccountKindSet: FactPayload {
     package static var kind: UInt8 { 194 }
-    package static var introduced: FeatureLevel { .integrations }
     package var restoreRule: RestoreRule { .sessions(.narrowKind(self)) }
     package var userID: UserID
     package var kind: AccountKind
@@ -82,7 +80,6 @@ package struct SetAccountKind: CommandPayload {
     package init(_ change: AccountKindSet) { self.change = change }
 
     package static var kind: UInt8 { 194 }
-    package static var introduced: FeatureLevel { .integrations }
     package func encode(into writer: inout ByteWriter) { change.encode(into: &writer) }
     package init(from reader: inout ByteReader) throws(DecodeError) {
         change = try AccountKindSet(from: &reader)

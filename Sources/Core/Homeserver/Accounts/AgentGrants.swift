@@ -83,7 +83,6 @@ package struct AgentGrantsRow: Row {
 /// A fact that replaces the grants of a user.
 package struct AgentGrantsSet: UserRowFact {
     package static var kind: UInt8 { 174 }
-    package static var introduced: FeatureLevel { .integrations }
     package var restoreRule: RestoreRule { .undo }
     package var userID: UserID
     package var row: AgentGrantsRow
@@ -104,7 +103,6 @@ package struct AgentGrantsSet: UserRowFact {
 /// A command that encrypts and stores a grant, and removes the user's grants that have ended.
 package struct AddAgentGrant: UserCommand {
     package static var kind: UInt8 { 174 }
-    package static var introduced: FeatureLevel { .integrations }
     package var userID: UserID
     package var id: AgentGrantID
     package var validity: AgentGrantsRow.Validity
@@ -167,7 +165,6 @@ package struct AddAgentGrant: UserCommand {
 /// A command that ends one grant. It is rejected with `M_NOT_FOUND` if the grant does not exist.
 package struct RevokeAgentGrant: UserCommand {
     package static var kind: UInt8 { 175 }
-    package static var introduced: FeatureLevel { .integrations }
     package var userID: UserID
     package var id: AgentGrantID
 

@@ -35,7 +35,6 @@ package struct AssistantUsageRow: Row {
 /// A fact that replaces a user's assistant usage.
 package struct AssistantUsageSet: UserRowFact {
     package static var kind: UInt8 { 165 }
-    package static var introduced: FeatureLevel { .integrations }
     package var restoreRule: RestoreRule { .undo }
     package var userID: UserID
     package var row: AssistantUsageRow
@@ -56,7 +55,6 @@ package struct AssistantUsageSet: UserRowFact {
 /// command is rejected with `M_USER_LIMIT_EXCEEDED` if the budget is spent.
 package struct ChargeQuestion: UserCommand {
     package static var kind: UInt8 { 165 }
-    package static var introduced: FeatureLevel { .integrations }
 
     package var userID: UserID
     package var assistant: IntegrationID

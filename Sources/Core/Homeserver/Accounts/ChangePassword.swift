@@ -21,7 +21,6 @@ package struct ChangePassword: UserCommand {
     }
 
     package static var kind: UInt8 { 21 }
-    package static var introduced: FeatureLevel { .first }
     /// Versions 1 and 2 could also remove devices, and are refused.
     package static var version: UInt8 { 3 }
 

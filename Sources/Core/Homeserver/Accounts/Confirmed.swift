@@ -15,7 +15,6 @@ package struct Confirmed: UserCommand {
     }
 
     package static var kind: UInt8 { 33 }
-    package static var introduced: FeatureLevel { .first }
 
     package func encode(into writer: inout ByteWriter) {
         writer.string(userID)

@@ -26,8 +26,6 @@ package struct CreateAccount: UserCommand {
     }
 
     package static var kind: UInt8 { 20 }
-    package static var introduced: FeatureLevel { .first }
-    package var requiredLevel: FeatureLevel { kind.requiredLevel }
     package static var version: UInt8 { 2 }
 
     package func encode(into writer: inout ByteWriter) {

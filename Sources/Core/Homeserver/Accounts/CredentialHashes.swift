@@ -48,7 +48,6 @@ extension StateReader {
 /// A fact that replaces the hashes of a user's credentials of one kind.
 package struct CredentialHashesSet: FactPayload {
     package static var kind: UInt8 { 218 }
-    package static var introduced: FeatureLevel { .integrations }
     package var restoreRule: RestoreRule { .undo }
     package var userID: UserID
     package var credential: CredentialKind
@@ -94,7 +93,6 @@ package struct RecordCredential: UserCommand {
     }
 
     package static var kind: UInt8 { 218 }
-    package static var introduced: FeatureLevel { .integrations }
 
     package func encode(into writer: inout ByteWriter) {
         writer.string(userID)

@@ -4,7 +4,6 @@ package import Primitives
 /// A fact that stores a new, encrypted password hash.
 package struct CredentialsChanged: FactPayload {
     package static var kind: UInt8 { 31 }
-    package static var introduced: FeatureLevel { .first }
     package var restoreRule: RestoreRule { .keepLatest(.password(userID)) }
     package static var version: UInt8 { 2 }
     package var userID: UserID

@@ -38,7 +38,6 @@ package struct SetEmail: UserCommand {
     }
 
     package static var kind: UInt8 { 114 }
-    package static var introduced: FeatureLevel { .integrations }
 
     package func encode(into writer: inout ByteWriter) {
         writer.string(userID)
@@ -133,7 +132,6 @@ package struct EmailRow: Row {
 /// A fact that replaces the email address of an account.
 package struct EmailSet: UserRowFact {
     package static var kind: UInt8 { 114 }
-    package static var introduced: FeatureLevel { .integrations }
     package var restoreRule: RestoreRule { .sessions(.removeChangedEmail(self)) }
     package var userID: UserID
     package var row: EmailRow

@@ -30,7 +30,6 @@ package struct EmailDigestRow: Row {
 /// A fact that replaces a user's `EmailDigestRow`.
 package struct EmailDigestSet: UserRowFact {
     package static var kind: UInt8 { 188 }
-    package static var introduced: FeatureLevel { .integrations }
     package var restoreRule: RestoreRule { .sessions(.keepUnsubscription(self)) }
     package var userID: UserID
     package var row: EmailDigestRow
@@ -63,7 +62,6 @@ package struct SetEmailDigest: UserCommand {
     }
 
     package static var kind: UInt8 { 188 }
-    package static var introduced: FeatureLevel { .integrations }
 
     package func encode(into writer: inout ByteWriter) {
         writer.string(userID)

@@ -13,7 +13,6 @@ package struct IssueLoginToken: UserCommand {
     }
 
     package static var kind: UInt8 { 24 }
-    package static var introduced: FeatureLevel { .first }
 
     package func encode(into writer: inout ByteWriter) {
         writer.string(userID)

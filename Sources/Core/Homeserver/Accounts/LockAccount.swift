@@ -38,7 +38,6 @@ package struct LockAccount: CommandPayload {
     }
 
     package static var kind: UInt8 { 57 }
-    package static var introduced: FeatureLevel { .first }
 
     package func encode(into writer: inout ByteWriter) {
         writer.string(userID)
@@ -57,7 +56,6 @@ package struct LockAccount: CommandPayload {
         isLocked && reason == .bySCIM ? RevokeCredentials(userID: userID) : nil
     }
 
-    package var requiredLevel: FeatureLevel { reason == .bySCIM ? .integrations : .first }
     package var scopes: [ByteString] { revocation?.scopes ?? [ByteString(userID)] }
     package var isAllowedOnLowDisk: Bool { true }
 
@@ -101,7 +99,6 @@ package struct LockAccount: CommandPayload {
 /// A fact that replaces the lock reasons of an account. An empty set unlocks the account.
 package struct AccountLocked: FactPayload {
     package static var kind: UInt8 { 69 }
-    package static var introduced: FeatureLevel { .first }
     package var restoreRule: RestoreRule { .sessions(.keepLocks(self)) }
     package var userID: UserID
     package var locks: AccountLocks

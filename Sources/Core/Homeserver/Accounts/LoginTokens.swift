@@ -5,7 +5,6 @@ package import Projections
 /// A fact that stores the MAC of a short-lived login token.
 package struct LoginTokenIssued: FactPayload {
     package static var kind: UInt8 { 41 }
-    package static var introduced: FeatureLevel { .first }
     package var restoreRule: RestoreRule { .undo }
     package static var version: UInt8 { 2 }
     package var userID: UserID
@@ -53,7 +52,6 @@ package struct LoginTokenIssued: FactPayload {
 /// A fact that records that a login token was used.
 package struct LoginTokenSpent: FactPayload {
     package static var kind: UInt8 { 42 }
-    package static var introduced: FeatureLevel { .first }
     package var restoreRule: RestoreRule { .keepLatest(.loginToken(hexadecimal(tokenMAC))) }
     package var userID: UserID
     package var tokenMAC: [UInt8]

@@ -4,7 +4,6 @@ package import Primitives
 /// A fact that stores a user's encrypted profile.
 package struct ProfileSet: FactPayload {
     package static var kind: UInt8 { 36 }
-    package static var introduced: FeatureLevel { .first }
     package var restoreRule: RestoreRule { .undo }
     package var userID: UserID
     package var ciphertext: [UInt8]

@@ -6,7 +6,6 @@ package import Primitives
 /// A message that asks a room's partition to send a member event with the user's new profile.
 package struct ProfileUpdateRequested: PartitionMessage {
     package static var kind: UInt8 { 64 }
-    package static var introduced: FeatureLevel { .first }
     package var restoreRule: RestoreRule { .undo }
     package var recoveryRule: RecoveryRule { .lost }
     package var userID: UserID

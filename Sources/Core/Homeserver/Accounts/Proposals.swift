@@ -56,7 +56,6 @@ package struct ProposalRow: Row {
 /// A fact that stores a proposal in one of a user's slots.
 package struct ProposalStored: FactPayload {
     package static var kind: UInt8 { 178 }
-    package static var introduced: FeatureLevel { .integrations }
     package var restoreRule: RestoreRule { .undo }
     package var userID: UserID
     package var slot: UInt8
@@ -90,7 +89,6 @@ package struct ProposalStored: FactPayload {
 /// A fact that approves or rejects the proposal in one of a user's slots.
 package struct ProposalDecided: FactPayload {
     package static var kind: UInt8 { 179 }
-    package static var introduced: FeatureLevel { .integrations }
     package var restoreRule: RestoreRule { .undo }
     package var userID: UserID
     package var slot: UInt8
@@ -126,7 +124,6 @@ package struct ProposalDecided: FactPayload {
 /// all of the user's slots hold pending proposals.
 package struct StoreProposal: UserCommand {
     package static var kind: UInt8 { 178 }
-    package static var introduced: FeatureLevel { .integrations }
     package var userID: UserID
     package var id: [UInt8]
     package var content: [UInt8]
@@ -177,7 +174,6 @@ package struct StoreProposal: UserCommand {
 /// A command that approves or rejects a proposal. Only the first decision succeeds.
 package struct DecideProposal: UserCommand {
     package static var kind: UInt8 { 179 }
-    package static var introduced: FeatureLevel { .integrations }
     package var userID: UserID
     package var id: [UInt8]
     package var isApproved: Bool

@@ -18,7 +18,6 @@ package struct QueueLock: CommandPayload {
     }
 
     package static var kind: UInt8 { 69 }
-    package static var introduced: FeatureLevel { .integrations }
     package var scopes: [ByteString] { [] }
     package var isAllowedOnLowDisk: Bool { true }
 
@@ -52,7 +51,6 @@ package struct LockRequested: PartitionMessage {
     }
 
     package static var kind: UInt8 { 6 }
-    package static var introduced: FeatureLevel { .integrations }
     package var restoreRule: RestoreRule { .keepPendingLock(self) }
     package var recoveryRule: RecoveryRule { .reconciled }
     package var request: QueueLock

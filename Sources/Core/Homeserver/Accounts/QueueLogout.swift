@@ -7,7 +7,6 @@ import Projections
 /// It must be sent to one of `Topology.lockQueues`.
 package struct QueueLogout: CommandPayload {
     package static var kind: UInt8 { 99 }
-    package static var introduced: FeatureLevel { .integrations }
     package var logout: LogoutRequested
     /// The account's partition.
     package var home: PartitionID
@@ -40,7 +39,6 @@ package struct QueueLogout: CommandPayload {
 /// have ended may have created them.
 package struct LogoutRequested: PartitionMessage {
     package static var kind: UInt8 { 99 }
-    package static var introduced: FeatureLevel { .integrations }
     /// A restore keeps the effect of a delivered message, and signs out a region that is cut off.
     package var restoreRule: RestoreRule { .undo }
     package var recoveryRule: RecoveryRule { .reconciled }

@@ -8,7 +8,6 @@ package struct ReactivateAccount: UserCommand {
     package init(userID: UserID) { self.userID = userID }
 
     package static var kind: UInt8 { 79 }
-    package static var introduced: FeatureLevel { .integrations }
 
     package func encode(into writer: inout ByteWriter) { writer.string(userID) }
 
@@ -58,7 +57,6 @@ package struct ReactivateAccount: UserCommand {
 /// A fact that ends the deactivation of an account.
 package struct AccountReactivated: FactPayload {
     package static var kind: UInt8 { 79 }
-    package static var introduced: FeatureLevel { .integrations }
     package var restoreRule: RestoreRule { .sessions(.undoReactivation(userID)) }
     package var userID: UserID
 

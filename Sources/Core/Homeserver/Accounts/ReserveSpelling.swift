@@ -8,7 +8,6 @@ import Projections
 /// of the lower-case ID, so one leader decides between all spellings of a name.
 package struct ReserveSpelling: CommandPayload {
     package static var kind: UInt8 { 172 }
-    package static var introduced: FeatureLevel { .integrations }
     package var userID: UserID
 
     package init(userID: UserID) { self.userID = userID }
@@ -36,7 +35,6 @@ package struct ReserveSpelling: CommandPayload {
 /// reservation outlasts a deactivation and an erasure.
 package struct SpellingReserved: FactPayload {
     package static var kind: UInt8 { 172 }
-    package static var introduced: FeatureLevel { .integrations }
     package var restoreRule: RestoreRule { .undo }
     package var userID: UserID
 

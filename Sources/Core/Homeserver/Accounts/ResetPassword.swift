@@ -20,7 +20,6 @@ package struct ResetPassword: UserCommand {
     }
 
     package static var kind: UInt8 { 206 }
-    package static var introduced: FeatureLevel { .integrations }
 
     package func encode(into writer: inout ByteWriter) {
         writer.string(userID)

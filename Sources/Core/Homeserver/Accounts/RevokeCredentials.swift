@@ -41,7 +41,6 @@ package struct RevokeCredentials: UserCommand {
     }
 
     package static var kind: UInt8 { 62 }
-    package static var introduced: FeatureLevel { .first }
 
     package func encode(into writer: inout ByteWriter) {
         writer.string(userID)

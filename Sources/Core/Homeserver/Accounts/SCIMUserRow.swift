@@ -64,7 +64,6 @@ package struct SetSCIMUser: UserCommand {
     }
 
     package static var kind: UInt8 { 182 }
-    package static var introduced: FeatureLevel { .integrations }
 
     package func encode(into writer: inout ByteWriter) {
         writer.string(userID)
@@ -100,7 +99,6 @@ package struct SetSCIMUser: UserCommand {
 /// A fact that replaces the SCIM record of an account.
 package struct SCIMUserSet: FactPayload {
     package static var kind: UInt8 { 182 }
-    package static var introduced: FeatureLevel { .integrations }
     /// Access depends on the account's locks, identities and groups, which have their own rules.
     package var restoreRule: RestoreRule { .undo }
     package var userID: UserID

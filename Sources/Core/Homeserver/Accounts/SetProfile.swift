@@ -44,7 +44,6 @@ package struct SetProfile: UserCommand {
     }
 
     package static var kind: UInt8 { 23 }
-    package static var introduced: FeatureLevel { .first }
     package static var version: UInt8 { 3 }
 
     package func encode(into writer: inout ByteWriter) {

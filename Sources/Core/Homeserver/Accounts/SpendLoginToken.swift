@@ -15,7 +15,6 @@ package struct SpendLoginToken: CommandPayload {
     }
 
     package static var kind: UInt8 { 25 }
-    package static var introduced: FeatureLevel { .first }
     package static var version: UInt8 { 2 }
 
     package func encode(into writer: inout ByteWriter) {

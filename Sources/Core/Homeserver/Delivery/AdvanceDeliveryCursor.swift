@@ -8,7 +8,6 @@ import Projections
 /// transaction. A new leader therefore does not have to wait for the previous one.
 package struct AdvanceDeliveryCursor: CommandPayload {
     package static var kind: UInt8 { 163 }
-    package static var introduced: FeatureLevel { .integrations }
     /// A repeated command finds its own cursor.
     package static var storesResult: Bool { false }
 
@@ -43,7 +42,6 @@ package struct AdvanceDeliveryCursor: CommandPayload {
 /// A fact that stores the delivery cursor of a bot account. `AccountDeactivated` deletes it.
 package struct DeliveryCursorSet: FactPayload {
     package static var kind: UInt8 { 163 }
-    package static var introduced: FeatureLevel { .integrations }
     package var restoreRule: RestoreRule { .undo }
     package var userID: UserID
     package var row: DeliveryCursor

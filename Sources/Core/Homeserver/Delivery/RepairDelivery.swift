@@ -17,7 +17,6 @@ package struct RepairDelivery: CommandPayload {
     }
 
     package static var kind: UInt8 { 181 }
-    package static var introduced: FeatureLevel { .integrations }
     package var userID: UserID
     package var step: Step
 

@@ -7,7 +7,6 @@ import Projections
 /// postpones its end.
 package struct RecordDetection: CommandPayload {
     package static var kind: UInt8 { 201 }
-    package static var introduced: FeatureLevel { .first }
     /// The new row, without its ciphertext.
     package var row: DetectionRow
     package var detection: Detection
@@ -80,7 +79,6 @@ package struct RecordDetection: CommandPayload {
 /// the same subject is ignored.
 package struct DismissDetection: CommandPayload {
     package static var kind: UInt8 { 202 }
-    package static var introduced: FeatureLevel { .first }
     package var id: ByteString
 
     package init(id: ByteString) { self.id = id }
@@ -105,7 +103,6 @@ package struct DismissDetection: CommandPayload {
 /// A command that deletes the detections whose retention period has passed.
 package struct ExpireDetections: CommandPayload {
     package static var kind: UInt8 { 203 }
-    package static var introduced: FeatureLevel { .first }
 
     package init() {}
     package func encode(into writer: inout ByteWriter) {}
@@ -126,7 +123,6 @@ package struct ExpireDetections: CommandPayload {
 /// empty.
 package struct SetBaseline: CommandPayload {
     package static var kind: UInt8 { 204 }
-    package static var introduced: FeatureLevel { .first }
     package var userID: UserID
     package var content: [UInt8]
 

@@ -4,7 +4,6 @@ package import Primitives
 /// A fact that stores or replaces one detection, and deletes others.
 package struct DetectionsChanged: FactPayload {
     package static var kind: UInt8 { 201 }
-    package static var introduced: FeatureLevel { .first }
     package var restoreRule: RestoreRule { .undo }
     package var stored: DetectionRow?
     package var removed: [ByteString]
@@ -35,7 +34,6 @@ package struct DetectionsChanged: FactPayload {
 /// A fact that stores a user's encrypted baseline, or deletes it if the ciphertext is empty.
 package struct BaselineSet: FactPayload {
     package static var kind: UInt8 { 202 }
-    package static var introduced: FeatureLevel { .first }
     package var restoreRule: RestoreRule { .undo }
     package var userID: UserID
     package var ciphertext: [UInt8]

@@ -6,7 +6,6 @@ package import Projections
 /// idempotent.
 package struct CommandCompleted: FactPayload {
     package static var kind: UInt8 { 80 }
-    package static var introduced: FeatureLevel { .first }
     package var restoreRule: RestoreRule { .undo }
     package var command: CommandID
     package var expiresAt: WallTime

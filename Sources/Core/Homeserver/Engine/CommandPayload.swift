@@ -10,10 +10,10 @@ package protocol CommandPayload: Versioned {
     /// (`Specs/Formats/Commands.md`).
     static var kind: UInt8 { get }
 
-    /// The feature level of the release that added this kind.
+    /// The feature level of the release that added this kind. The default is `lowest`.
     ///
-    /// There is no default, because a level that is too low stops the nodes of the previous release
-    /// during a rolling upgrade.
+    /// A new kind must declare its level, because the nodes of the previous release would otherwise
+    /// receive it during a rolling upgrade.
     static var introduced: FeatureLevel { get }
 
     /// The lowest feature level at which this value may be decided or forwarded. It is `introduced`,
@@ -70,6 +70,7 @@ package protocol CommandPayload: Versioned {
 extension CommandPayload {
     package static var storesResult: Bool { true }
     package static var isUrgent: Bool { false }
+    package static var introduced: FeatureLevel { .lowest }
     package var requiredLevel: FeatureLevel { Self.introduced }
     package var scopesChanged: [ByteString] { [] }
     package var isAllowedOnLowDisk: Bool { false }

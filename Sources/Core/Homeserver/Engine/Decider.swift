@@ -22,7 +22,7 @@ package struct Decider: Sendable {
     package var random: RandomStream
     package var limits = AccountLimits()
     /// The cluster's feature level as far as this node knows, which limits the formats of facts.
-    package var featureLevel = FeatureLevel.first
+    package var featureLevel = FeatureLevel.lowest
     package var space = StorageSpace.enough
     /// The regional accounts that this node knows.
     package var homes: (any AccountDirectory.Storage)?

@@ -5,10 +5,10 @@ package import Primitives
 package protocol FactPayload: Versioned {
     static var kind: UInt8 { get }
 
-    /// The feature level of the release that added this kind.
+    /// The feature level of the release that added this kind. The default is `lowest`.
     ///
-    /// There is no default, because a level that is too low stops the nodes of the previous release
-    /// during a rolling upgrade.
+    /// A new kind must declare its level, because the nodes of the previous release would otherwise
+    /// receive it during a rolling upgrade.
     static var introduced: FeatureLevel { get }
 
     /// The lowest feature level at which this value may be proposed. It is `introduced`,
@@ -33,6 +33,7 @@ package protocol FactPayload: Versioned {
 }
 
 extension FactPayload {
+    package static var introduced: FeatureLevel { .lowest }
     package var requiredLevel: FeatureLevel { Self.introduced }
     package var encryptedItems: [[UInt8]] { [] }
 

@@ -12,7 +12,6 @@ package struct UsingReserve: CommandPayload {
     package init(_ action: Command.Action) { self.action = action }
 
     package static var kind: UInt8 { 81 }
-    package static var introduced: FeatureLevel { .integrations }
     package var requiredLevel: FeatureLevel { max(Self.introduced, action.requiredLevel) }
 
     package func encode(into writer: inout ByteWriter) {

@@ -7,7 +7,6 @@ import Projections
 /// No quota applies.
 package struct ImportAccountItems: UserCommand {
     package static var kind: UInt8 { 243 }
-    package static var introduced: FeatureLevel { .integrations }
 
     package var userID: UserID
     /// The facts to append, with plaintext in their encrypted fields. If the first fact creates the

@@ -8,7 +8,6 @@ import Projections
 /// The events keep their IDs and times. Neither the authorization rules nor quotas apply.
 package struct ImportEvents: CommandPayload {
     package static var kind: UInt8 { 244 }
-    package static var introduced: FeatureLevel { .integrations }
 
     package var roomID: RoomID
     package var version: RoomVersion

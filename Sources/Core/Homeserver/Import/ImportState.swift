@@ -6,7 +6,6 @@ package import Projections
 /// control partition.
 package struct ImportState: FactPayload, Row {
     package static var kind: UInt8 { 242 }
-    package static var introduced: FeatureLevel { .integrations }
     /// A restore to a time during the import leaves the import open, so it serves no partial data.
     package var restoreRule: RestoreRule { .undo }
 
@@ -39,7 +38,6 @@ package struct ImportState: FactPayload, Row {
 /// It names no user, and only the foreign token decrypts it.
 package struct TokenImported: FactPayload {
     package static var kind: UInt8 { 243 }
-    package static var introduced: FeatureLevel { .integrations }
     package var restoreRule: RestoreRule { .undo }
 
     /// 32 bytes that are derived from the foreign token.
@@ -67,7 +65,6 @@ package struct TokenImported: FactPayload {
 /// A command that opens an import, stores token translations, or closes the import for good.
 package struct AdvanceImport: CommandPayload {
     package static var kind: UInt8 { 242 }
-    package static var introduced: FeatureLevel { .integrations }
 
     package var state: ImportState
     package var tokens: [TokenImported]

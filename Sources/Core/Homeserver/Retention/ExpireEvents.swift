@@ -26,7 +26,6 @@ package struct ExpireEvents: CommandPayload {
     }
 
     package static var kind: UInt8 { 232 }
-    package static var introduced: FeatureLevel { .first }
 
     package func encode(into writer: inout ByteWriter) {
         writer.string(roomID)
@@ -68,9 +67,6 @@ package struct ExpireEvents: CommandPayload {
             return eventsLeft > 0 && bytesLeft > 0
         }
         guard eventsLeft < Self.eventsMax else { return unchanged }
-        guard decider.featureLevel >= MessagesExpired.introduced else {
-            return .append([.eventsExpired(fact)], .done)
-        }
         var obsolete: [LogIndex] = []
         try decider.rows.earlyExpiries(of: room, after: .zero) { index, positions in
             guard positions.allSatisfy({ $0 < fact.end }) else { return false }
@@ -86,7 +82,6 @@ package struct ExpireEvents: CommandPayload {
 /// State events stay, because authorization and history visibility need them.
 package struct EventsExpired: FactPayload {
     package static var kind: UInt8 { 232 }
-    package static var introduced: FeatureLevel { .first }
     package var restoreRule: RestoreRule { .undo }
     package var roomID: RoomID
     /// The positions of the messages.

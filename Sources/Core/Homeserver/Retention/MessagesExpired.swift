@@ -2,13 +2,12 @@ import MatrixModel
 package import Primitives
 package import Projections
 
-/// A fact that deletes expired messages of a room. It replaces `EventsExpired` at feature level 2.
+/// A fact that deletes expired messages of a room. Old logs have `EventsExpired` instead.
 ///
 /// Messages can *expire early*, which means before earlier events of their room. The root of a
 /// thread only loses its content, and is deleted with its last reply.
 package struct MessagesExpired: FactPayload {
     package static var kind: UInt8 { 235 }
-    package static var introduced: FeatureLevel { .integrations }
     package var restoreRule: RestoreRule { .undo }
     /// The messages. Those that expire early are last, ordered by timestamp.
     package var expired: EventsExpired

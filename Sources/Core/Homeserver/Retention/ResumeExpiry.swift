@@ -7,7 +7,6 @@ package struct ResumeExpiry: CommandPayload {
     package init() {}
 
     package static var kind: UInt8 { 231 }
-    package static var introduced: FeatureLevel { .first }
 
     package func encode(into writer: inout ByteWriter) {}
     package init(from reader: inout ByteReader) throws(DecodeError) {}
@@ -30,7 +29,6 @@ package struct ResumeExpiry: CommandPayload {
 /// A fact of the control partition that pauses or resumes the expiry of messages and files.
 package struct ExpiryPauseSet: FactPayload {
     package static var kind: UInt8 { 231 }
-    package static var introduced: FeatureLevel { .first }
     package var restoreRule: RestoreRule { .undo }
     package var isPaused: Bool
 

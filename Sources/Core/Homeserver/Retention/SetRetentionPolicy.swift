@@ -15,7 +15,6 @@ package struct SetRetentionPolicy: CommandPayload {
     }
 
     package static var kind: UInt8 { 230 }
-    package static var introduced: FeatureLevel { .first }
 
     package func encode(into writer: inout ByteWriter) {
         policy.encode(into: &writer)
@@ -46,7 +45,6 @@ package struct SetRetentionPolicy: CommandPayload {
 /// A fact that records a new retention policy.
 package struct RetentionPolicySet: FactPayload {
     package static var kind: UInt8 { 230 }
-    package static var introduced: FeatureLevel { .first }
     package var restoreRule: RestoreRule { .undo }
     package var policy: RetentionPolicy
 

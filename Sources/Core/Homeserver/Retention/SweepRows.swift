@@ -15,7 +15,6 @@ package struct SweepRows: CommandPayload {
     }
 
     package static var kind: UInt8 { 233 }
-    package static var introduced: FeatureLevel { .first }
 
     package func encode(into writer: inout ByteWriter) {
         writer.varint(commands.count)
@@ -49,7 +48,6 @@ package struct SweepRows: CommandPayload {
 /// A fact that deletes the listed command results and login tokens if they have expired.
 package struct RowsSwept: FactPayload {
     package static var kind: UInt8 { 233 }
-    package static var introduced: FeatureLevel { .first }
     package var restoreRule: RestoreRule { .undo }
     /// The approximate size of a command result or a login token with its key.
     private static let rowBytes = 80

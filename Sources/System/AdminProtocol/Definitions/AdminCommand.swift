@@ -1,6 +1,7 @@
 import Homeserver
 import Localization
 import MatrixModel
+import Primitives
 
 /// The definition of an admin command: its rule, and the types of its request and its response.
 package struct AdminCommand<Request: Codable, Response: Codable>: Sendable, RuleProviding {
@@ -17,7 +18,8 @@ package struct AdminCommand<Request: Codable, Response: Codable>: Sendable, Rule
         opens: CommandRule.OpenedAccount? = nil,
         variant: CommandRule.Variant? = nil,
         worksDuringCut: Bool = false,
-        uploadBytesMax: Int? = nil
+        uploadBytesMax: Int? = nil,
+        since introduced: FeatureLevel = .lowest
     ) {
         precondition(variant == nil || auditing.label != nil, "A variant needs a label.")
         rule = CommandRule(
@@ -32,7 +34,8 @@ package struct AdminCommand<Request: Codable, Response: Codable>: Sendable, Rule
             opens: opens,
             variant: variant,
             worksDuringCut: worksDuringCut,
-            uploadBytesMax: uploadBytesMax
+            uploadBytesMax: uploadBytesMax,
+            introduced: introduced
         )
     }
 }

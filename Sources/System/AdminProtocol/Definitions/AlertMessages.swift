@@ -66,12 +66,12 @@ package struct AlertListResponse: Codable, Sendable {
     /// The node that sends the notifications, or nil while the nodes choose one.
     package let notifyingNode: String?
     /// The state of `alerts.heartbeat_url` as text, without the URL. Only the notifying node knows
-    /// the result of the last request. Release 0.9.0 omits the field.
-    package let heartbeat: String?
+    /// the result of the last request. 
+    package let heartbeat: String
 
     package init(
         alerts: [AlertResponse], resolved: [AlertResponse], silences: [AlertSilenceResponse],
-        channels: [Channel], notifyingNode: String?, heartbeat: String?
+        channels: [Channel], notifyingNode: String?, heartbeat: String
     ) {
         (self.alerts, self.resolved, self.silences) = (alerts, resolved, silences)
         (self.channels, self.notifyingNode, self.heartbeat) = (channels, notifyingNode, heartbeat)

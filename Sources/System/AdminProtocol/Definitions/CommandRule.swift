@@ -2,6 +2,7 @@ package import Configuration
 package import Homeserver
 package import Localization
 import MatrixModel
+package import Primitives
 
 /// The name, the required permission, the effect and the audit rule of an admin command.
 package struct CommandRule: Sendable {
@@ -101,6 +102,8 @@ package struct CommandRule: Sendable {
     package let worksDuringCut: Bool
     /// The size limit of a remote request that contains a file, or nil if the command takes none.
     package let uploadBytesMax: Int?
+    /// The feature level that introduced the command. Below that level, the server refuses it.
+    package let introduced: FeatureLevel
 
     /// The size limit of the largest remote request.
     package static let requestBytesMax = all.values.compactMap(\.uploadBytesMax).max() ?? 0

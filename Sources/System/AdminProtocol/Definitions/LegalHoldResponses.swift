@@ -32,8 +32,8 @@ package struct LegalHoldListResponse: Codable, Sendable {
 package struct HoldExportResponse: Codable, Sendable {
     /// The ticket with which the caller reads the room's events through `hold.read`.
     package let ticket: String
-    /// The exported room. Release 0.9.0 omits it.
-    package let roomID: String?
+    /// The exported room.
+    package let roomID: String
     package init(ticket: String, roomID: String) { (self.ticket, self.roomID) = (ticket, roomID) }
 }
 

@@ -39,8 +39,8 @@ package struct LogVerifyResponse: Codable, Sendable {
 package struct LogDigestResponse: Codable, Sendable {
     package let rows: Int64
     package let digest: String
-    /// The log entries that the hashed rows reflect, or nil from a node that runs release 0.9.0.
-    package let partitions: [Partition]?
+    /// The log entries that the hashed rows reflect.
+    package let partitions: [Partition]
     package init(rows: Int64, digest: String, partitions: [Partition]) {
         (self.rows, self.digest, self.partitions) = (rows, digest, partitions)
     }

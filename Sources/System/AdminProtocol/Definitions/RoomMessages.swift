@@ -30,8 +30,8 @@ package struct RoomSummary: Codable, Sendable {
     @Nullable package var name: String?
     /// The main alias, as the room's state names it.
     @Nullable package var alias: String?
-    /// The kind of room. Release 0.9.0 omits it.
-    package var kind: RoomKind?
+    /// The kind of room.
+    package var kind: RoomKind
     /// The time of the newest stored event.
     @Nullable package var lastActiveAt: Int64?
     package var joinedMembers: Int64 = 0
@@ -48,14 +48,14 @@ package struct RoomSummary: Codable, Sendable {
     package var archived = false
     /// Whether the room's key was destroyed.
     package var erased = false
-    package init(roomID: RoomID) { self.roomID = roomID }
+    package init(roomID: RoomID, kind: RoomKind) { (self.roomID, self.kind) = (roomID, kind) }
 }
 
 /// The result of `room.list`.
 package struct RoomListResponse: Codable, Sendable {
     package let rooms: [RoomSummary]
-    /// The number of matching rooms on all pages. Release 0.9.0 omits it.
-    package let total: Int64?
+    /// The number of matching rooms on all pages.
+    package let total: Int64
     /// The value of `after` for the next page, or nil if this page is the last.
     package let next: String?
     package init(rooms: [RoomSummary], total: Int, next: String? = nil) {
@@ -101,8 +101,8 @@ package struct RoomDetailsResponse: Codable, Sendable {
     package var joinRule: String?
     /// The user IDs of the joined members who administer the room.
     package var administrators: [String] = []
-    /// The linked groups. Release 0.9.0 omits them.
-    package var groups: [RoomGroupSummary]?
+    /// The linked groups.
+    package var groups: [RoomGroupSummary] = []
     package var members: [RoomMemberSummary] = []
     /// The value of `after` for the next page of members, or nil if this page is the last.
     package var next: String?

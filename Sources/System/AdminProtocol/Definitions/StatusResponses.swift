@@ -137,8 +137,8 @@ package struct StatusResponse: Codable, Sendable {
         package let trustedProxies: [String]
         @Nullable package var auditSyslogHost: String?
         package let thumbnails: String
-        /// Whether the IP rules deny every address. Release 0.9.0 omits it.
-        package let refusesAllClients: Bool?
+        /// Whether the IP rules deny every address.
+        package let refusesAllClients: Bool
         package let warnings: [String]
         package init(
             mfaRequiredFor: String, loginPage: Bool, registration: String, encryptNewRooms: String,

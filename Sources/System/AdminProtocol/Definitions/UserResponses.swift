@@ -9,8 +9,8 @@ package struct UserSummary: Codable, Sendable {
     package let userID: UserID
     @Nullable package var displayName: String?
     package var email: String?
-    /// The state of the account. Release 0.9.0 omits it.
-    package var status: UserStatus?
+    /// The state of the account.
+    package var status = UserStatus.active
     package var kind: UserKind?
     /// The time at which an external account expires.
     package var expiresAt: Int64?
@@ -42,8 +42,8 @@ package struct UserSummary: Codable, Sendable {
 /// The result of `user.list`.
 package struct UserListResponse: Codable, Sendable {
     package let users: [UserSummary]
-    /// The number of matching accounts on all pages. Release 0.9.0 omits it.
-    package let total: Int64?
+    /// The number of matching accounts on all pages.
+    package let total: Int64
     /// The value of `after` for the next page, or nil if this page is the last.
     package let next: String?
     package init(users: [UserSummary], total: Int, next: String? = nil) {
@@ -83,8 +83,8 @@ package struct UserResponse: Codable, Sendable {
     package let appPasswords: [String]
     package let linkedIdentities: [String]
     package let roomsJoined: Int64
-    /// Whether the user has a key backup that contains keys. Release 0.9.0 omits the field.
-    package var keyBackup: Bool?
+    /// Whether the user has a key backup that contains keys.
+    package var keyBackup = false
     /// Whether a recovery has blocked the email address, or nil if the account has no address.
     package var emailBlocked: Bool?
     /// The joined rooms, or nil if the caller lacks the permission `rooms.moderate`.
@@ -102,7 +102,7 @@ package struct UserResponse: Codable, Sendable {
     }
 
     /// Whether a logout of all devices can delete the only copy of the user's message keys.
-    package var risksHistoryLoss: Bool { keyBackup == false && !devices.isEmpty }
+    package var risksHistoryLoss: Bool { !keyBackup && !devices.isEmpty }
 }
 
 /// The result of `user.recover`: a recovery link or, on a server without a login page, the user ID

@@ -8,7 +8,6 @@ import Projections
 /// attempt, and a node without a quorum sends nothing.
 package struct AdvanceEmail: CommandPayload {
     package static var kind: UInt8 { 184 }
-    package static var introduced: FeatureLevel { .integrations }
 
     package var change: EmailAdvanced
     package var expected: EmailProgress
@@ -57,7 +56,6 @@ package struct AdvanceEmail: CommandPayload {
 /// is still waiting.
 package struct EmailAdvanced: FactPayload {
     package static var kind: UInt8 { 184 }
-    package static var introduced: FeatureLevel { .integrations }
     /// A restored message belongs to an earlier timeline, so it is not sent again.
     package var restoreRule: RestoreRule { .undo }
 

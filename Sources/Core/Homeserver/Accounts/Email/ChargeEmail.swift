@@ -6,7 +6,6 @@ import Projections
 /// `M_LIMIT_EXCEEDED` after 3 messages within an hour or 10 within a day.
 package struct ChargeEmail: CommandPayload {
     package static var kind: UInt8 { 185 }
-    package static var introduced: FeatureLevel { .integrations }
 
     private static let limits: [(count: Int, milliseconds: UInt64)] = [
         (10, millisecondsPerDay), (3, 3_600_000),
@@ -74,7 +73,6 @@ package struct EmailChargesRow: Row {
 /// A fact that replaces an `EmailChargesRow`, or deletes the row if it is empty.
 package struct EmailCharged: FactPayload {
     package static var kind: UInt8 { 185 }
-    package static var introduced: FeatureLevel { .integrations }
     package var restoreRule: RestoreRule { .undo }
 
     package var name: String

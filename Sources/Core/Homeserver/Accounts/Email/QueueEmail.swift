@@ -9,7 +9,6 @@ import Projections
 /// account therefore also destroys the invitation email.
 package struct QueueEmail: CommandPayload {
     package static var kind: UInt8 { 183 }
-    package static var introduced: FeatureLevel { .integrations }
     /// The maximum number of waiting messages of one kind for one user.
     package static let waitingMax = 20
     /// The maximum size of `plaintext`.
@@ -70,7 +69,6 @@ package struct QueueEmail: CommandPayload {
 /// A fact that stores a message, which is due at once.
 package struct EmailQueued: FactPayload {
     package static var kind: UInt8 { 183 }
-    package static var introduced: FeatureLevel { .integrations }
     package var restoreRule: RestoreRule { .undo }
 
     package var id: QueuedEmailID

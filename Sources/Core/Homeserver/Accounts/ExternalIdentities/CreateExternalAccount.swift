@@ -16,7 +16,6 @@ package struct CreateExternalAccount: UserCommand {
     }
 
     package static var kind: UInt8 { 59 }
-    package static var introduced: FeatureLevel { .first }
 
     package func encode(into writer: inout ByteWriter) {
         writer.string(userID)
@@ -36,8 +35,7 @@ package struct CreateExternalAccount: UserCommand {
         in decider: inout Decider,
         _ context: DecisionContext
     ) throws -> Decision {
-        let kind: AccountKind = decider.featureLevel >= .integrations ? .staff : .other
-        return try decider.createAccount(userID, kind: kind, displayName: displayName, context) {
+        try decider.createAccount(userID, kind: .staff, displayName: displayName, context) {
             decider,
             key in
             var factors = Factors()
@@ -53,7 +51,6 @@ package struct EndBrowserSessions: UserCommand {
     package init(of userID: UserID) { self.userID = userID }
 
     package static var kind: UInt8 { 55 }
-    package static var introduced: FeatureLevel { .first }
     package func encode(into writer: inout ByteWriter) { writer.string(userID) }
     package init(from reader: inout ByteReader) throws(DecodeError) {
         userID = try reader.string()

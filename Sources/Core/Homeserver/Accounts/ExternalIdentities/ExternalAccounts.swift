@@ -43,7 +43,6 @@ package struct SetExternalAccount: CommandPayload {
     }
 
     package static var kind: UInt8 { 58 }
-    package static var introduced: FeatureLevel { .first }
 
     package func encode(into writer: inout ByteWriter) {
         writer.string(name)
@@ -73,7 +72,6 @@ package struct SetExternalAccount: CommandPayload {
 /// A fact that sets or removes the local account of an external identity.
 package struct ExternalAccountSet: FactPayload {
     package static var kind: UInt8 { 74 }
-    package static var introduced: FeatureLevel { .first }
     package var restoreRule: RestoreRule { .undo }
     package var name: String
     package var userID: UserID?

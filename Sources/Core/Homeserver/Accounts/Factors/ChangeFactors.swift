@@ -15,8 +15,6 @@ package struct ChangeFactors: UserCommand {
     }
 
     package static var kind: UInt8 { 56 }
-    package static var introduced: FeatureLevel { .first }
-    package var requiredLevel: FeatureLevel { changes.map(\.requiredLevel).max() ?? .first }
 
     package func encode(into writer: inout ByteWriter) {
         writer.string(userID)

@@ -33,13 +33,6 @@ package enum FactorChange: Sendable, Hashable {
     /// Removes an app password that no longer works. Its devices keep their encryption keys.
     case discardAppPassword([UInt8])
 
-    var requiredLevel: FeatureLevel {
-        switch self {
-        case .signOutDevices, .discardAppPassword: .integrations
-        default: .first
-        }
-    }
-
     /// Whether the change adds or removes a second factor, which increases the account's
     /// `passwordVersion`.
     package var changesSecondFactor: Bool {

@@ -6,7 +6,6 @@ package import Projections
 /// A fact that replaces an account's `Factors`, encrypted with the user key.
 package struct FactorsSet: FactPayload {
     package static var kind: UInt8 { 68 }
-    package static var introduced: FeatureLevel { .first }
     package var restoreRule: RestoreRule { .keepLatest(.factors(userID)) }
     package var userID: UserID
     package var ciphertext: [UInt8]

@@ -9,7 +9,6 @@ import Projections
 /// its rooms store copies, so that their replicas never depend on a replica that is further behind.
 package struct AccountHome: FactPayload {
     package static var kind: UInt8 { 213 }
-    package static var introduced: FeatureLevel { .integrations }
     /// The account is created after this fact, so a restore discards the account too.
     package var restoreRule: RestoreRule { .undo }
     package var userID: UserID
@@ -46,7 +45,6 @@ package struct AccountHome: FactPayload {
 /// The command has no effect if the name already has a place.
 package struct AssignAccountHome: CommandPayload {
     package static var kind: UInt8 { 213 }
-    package static var introduced: FeatureLevel { .integrations }
     package static var storesResult: Bool { false }
     /// The maximum size of the earlier invitations and bans that follow a name to its region.
     private static let membershipBytesMax = 256 << 10

@@ -32,9 +32,7 @@ extension Decider {
         let user = change.userID
         if let home = home(of: user) {
             if try rows.accountHome(of: user) != nil { return [change.queued(for: home)] }
-            if featureLevel >= AccountHome.introduced {
-                return [change.queued(for: home), .accountHome(AccountHome(of: user, in: home))]
-            }
+            return [change.queued(for: home), .accountHome(AccountHome(of: user, in: home))]
         }
         return [change.queued(for: map.hashPartition(of: user))]
     }

@@ -7,7 +7,6 @@ import Projections
 /// A later membership can overtake the message on the direct route from the room.
 package struct MembershipForwarded: PartitionMessage {
     package static var kind: UInt8 { 220 }
-    package static var introduced: FeatureLevel { .integrations }
     package var restoreRule: RestoreRule { .undo }
     package var recoveryRule: RecoveryRule { .reconciled }
     package var change: MembershipChanged

@@ -5,7 +5,6 @@ package import Primitives
 /// single-use credentials (see `SpendOnce`), which prevents their reuse.
 package struct CodesSpent: FactPayload {
     package static var kind: UInt8 { 67 }
-    package static var introduced: FeatureLevel { .first }
     package var restoreRule: RestoreRule { .keepLatest(.spentCodes(userID)) }
     package var userID: UserID
     /// The codes, most recent last.

@@ -20,7 +20,6 @@ package struct SpendCode: CommandPayload {
     }
 
     package static var kind: UInt8 { 48 }
-    package static var introduced: FeatureLevel { .first }
 
     package func encode(into writer: inout ByteWriter) {
         code.encode(into: &writer)

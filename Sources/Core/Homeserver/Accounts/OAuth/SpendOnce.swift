@@ -16,7 +16,6 @@ package struct SpendOnce: UserCommand {
     }
 
     package static var kind: UInt8 { 169 }
-    package static var introduced: FeatureLevel { .first }
 
     package func encode(into writer: inout ByteWriter) {
         writer.string(userID)

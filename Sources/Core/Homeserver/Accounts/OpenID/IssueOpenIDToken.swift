@@ -22,7 +22,6 @@ package struct IssueOpenIDToken: UserCommand {
     }
 
     package static var kind: UInt8 { 32 }
-    package static var introduced: FeatureLevel { .first }
 
     package func encode(into writer: inout ByteWriter) {
         writer.string(userID)

@@ -4,7 +4,6 @@ package import Primitives
 /// A fact that replaces a user's OpenID tokens. An empty list deletes the row.
 package struct OpenIDTokensSet: FactPayload {
     package static var kind: UInt8 { 43 }
-    package static var introduced: FeatureLevel { .first }
     package var restoreRule: RestoreRule { .sessions(.revokeOpenIDTokens(userID)) }
     package var userID: UserID
     /// The tokens, most recent last.

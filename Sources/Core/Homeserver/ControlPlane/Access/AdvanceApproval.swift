@@ -49,8 +49,6 @@ package struct AdvanceApproval: CommandPayload {
     }
 
     package static var kind: UInt8 { 141 }
-    package static var introduced: FeatureLevel { .first }
-    package var requiredLevel: FeatureLevel { purpose.requiredLevel }
 
     package func encode(into writer: inout ByteWriter) {
         writer.u8(step.rawValue)

@@ -26,14 +26,6 @@ package struct ApprovalRow: Row {
             return .command(command, action, assigning: role)
         }
 
-        /// Release 0.9.0 cannot decode a permission that it does not have.
-        var requiredLevel: FeatureLevel {
-            switch self {
-            case .command(_, .manageAudit, _), .command(_, .manageRooms, _): .integrations
-            default: .first
-            }
-        }
-
         func encode(into writer: inout ByteWriter) {
             switch self {
             case .erasure: writer.u8(1)
@@ -147,8 +139,6 @@ extension StateReader {
 /// A fact that records that an approval request was created, approved or removed.
 package struct ApprovalSet: RowReplacement {
     package static var kind: UInt8 { 141 }
-    package static var introduced: FeatureLevel { .first }
-    package var requiredLevel: FeatureLevel { row?.purpose.requiredLevel ?? .first }
     package var restoreRule: RestoreRule { .cancelApproval(self) }
     package var id: String
     /// The new state of the request, or nil to delete it.

@@ -39,12 +39,8 @@ package struct InvitationRow: Row {
     }
 }
 
-/// The encoding of a role in invitations and links. Release 0.9.0 reads it as "is an owner".
+/// The encoding of a role in invitations and links.
 extension Role {
-    /// The feature level that an invitation for this role needs.
-    package var invitationLevel: FeatureLevel {
-        self == .user || self == .owner ? .first : .integrations
-    }
 
     /// The role's number, or 0 for `user`.
     package var invitationNumber: UInt8 { self == .user ? 0 : rawValue }
@@ -76,10 +72,6 @@ extension StateReader {
 /// A fact that creates, replaces or deletes the invitation for a user name.
 package struct InvitationSet: FactPayload {
     package static var kind: UInt8 { 176 }
-    package static var introduced: FeatureLevel { .first }
-    package var requiredLevel: FeatureLevel {
-        row.map { max($0.role.invitationLevel, $0.kind.requiredLevel) } ?? .first
-    }
     package var restoreRule: RestoreRule { .undo }
     package var userID: UserID
     /// Nil deletes the invitation.
@@ -119,7 +111,6 @@ package struct SetInvitation: CommandPayload {
     package init(_ change: InvitationSet) { self.change = change }
 
     package static var kind: UInt8 { 177 }
-    package static var introduced: FeatureLevel { .first }
 
     package func encode(into writer: inout ByteWriter) { change.encode(into: &writer) }
 
@@ -127,7 +118,6 @@ package struct SetInvitation: CommandPayload {
         change = try InvitationSet(from: &reader)
     }
 
-    package var requiredLevel: FeatureLevel { change.requiredLevel }
     package var scopes: [ByteString] { ["invitations"] }
     package var isAllowedOnLowDisk: Bool { change.row == nil }
 

@@ -10,7 +10,7 @@ package struct RoleRow: Row {
     /// it.
     package static let anyProvider = "*"
     /// The first entry of the encoded provisioners if `hasRemovedApprover` is set. The capital
-    /// letter keeps it from being a user, and release 0.9.0 preserves it as a provisioner.
+    /// letter keeps it from being a user.
     private static let removalMarker = UserID(trusted: "@Removed.approver:invalid")
 
     /// The number of changes to the row, for optimistic concurrency. A command specifies the

@@ -107,7 +107,6 @@ extension StateReader {
 /// A fact that creates or deletes a service token.
 package struct ServiceTokenSet: RowReplacement {
     package static var kind: UInt8 { 180 }
-    package static var introduced: FeatureLevel { .first }
     package var restoreRule: RestoreRule { .undo }
     package var id: String
     /// Nil deletes the token.
@@ -133,7 +132,6 @@ package struct SetServiceToken: CommandPayload {
     package init(_ change: ServiceTokenSet) { self.change = change }
 
     package static var kind: UInt8 { 180 }
-    package static var introduced: FeatureLevel { .first }
 
     package func encode(into writer: inout ByteWriter) { change.encode(into: &writer) }
 

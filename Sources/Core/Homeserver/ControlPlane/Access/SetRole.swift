@@ -30,7 +30,6 @@ package struct SetRole: CommandPayload {
     }
 
     package static var kind: UInt8 { 140 }
-    package static var introduced: FeatureLevel { .first }
 
     package func encode(into writer: inout ByteWriter) {
         writer.string(userID)
@@ -83,7 +82,6 @@ package struct SetRole: CommandPayload {
 /// A fact that replaces the role row of an account.
 package struct RoleSet: UserRowFact {
     package static var kind: UInt8 { 140 }
-    package static var introduced: FeatureLevel { .first }
     package var restoreRule: RestoreRule { .narrowRole(self) }
     package var userID: UserID
     package var row: RoleRow

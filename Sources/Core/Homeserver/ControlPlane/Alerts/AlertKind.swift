@@ -41,14 +41,13 @@ package enum AlertKind: String, Sendable, CaseIterable {
     package var requiredLevel: FeatureLevel {
         switch self {
         case .nodeDown, .quorumLost, .clockSkew, .upgradeUnfinished, .diskFilling, .backupMissing,
-            .backupStale, .drillFailed, .certificateExpiring, .auditDivergence, .detection, .test:
-            .first
-        case .nodeDegraded, .splitBrain, .diskFullPredicted, .diskSlow, .partitionUnavailable,
+            .backupStale, .drillFailed, .certificateExpiring, .auditDivergence, .detection, .test,
+            .nodeDegraded, .splitBrain, .diskFullPredicted, .diskSlow, .partitionUnavailable,
             .replicaDiverged, .replicaRepaired, .raftSnapshotFailed, .filesLost, .backupDamaged,
             .integrationFailing, .connectionsRefused, .backupWindowShortened, .removalsHeld,
             .ldapSyncFailing, .emailFailing, .scimTokenEnding, .mediaStoreFailing,
             .mediaStoreDamaged:
-            .integrations
+            .lowest
         }
     }
 

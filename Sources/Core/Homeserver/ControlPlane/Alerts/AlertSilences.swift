@@ -37,7 +37,6 @@ package struct AlertSilences: Row {
 /// A fact that replaces all silences.
 package struct AlertSilencesSet: FactPayload {
     package static var kind: UInt8 { 186 }
-    package static var introduced: FeatureLevel { .first }
     package var restoreRule: RestoreRule { .undo }
     package var silences: AlertSilences
 
@@ -66,7 +65,6 @@ package struct SilenceAlert: CommandPayload {
     }
 
     package static var kind: UInt8 { 186 }
-    package static var introduced: FeatureLevel { .first }
 
     package func encode(into writer: inout ByteWriter) {
         key.encode(into: &writer)

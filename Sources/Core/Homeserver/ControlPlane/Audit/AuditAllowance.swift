@@ -47,7 +47,7 @@ extension Decider {
     /// Returns the facts that append an entry to the audit log, or add it to a summary if it exceeds
     /// an allowance. The caller must append the facts.
     mutating func admit(_ added: AuditEntryAdded, _ context: DecisionContext) throws -> [Fact] {
-        guard featureLevel >= .integrations, let entry = AuditEntry(added.leaf), !entry.isPrivileged
+        guard let entry = AuditEntry(added.leaf), !entry.isPrivileged
         else { return [.auditEntryAdded(added)] }
         let kind = "/\(entry.action)/\(entry.outcome)"
         let usage = AuditAllowance.usage.name(at: context.now) + kind

@@ -8,7 +8,6 @@ package import Projections
 /// the current minute.
 package struct AuditMetadataSet: FactPayload {
     package static var kind: UInt8 { 123 }
-    package static var introduced: FeatureLevel { .first }
     package var restoreRule: RestoreRule { .keepAuditLog }
     package var name: String
     /// The value. An empty value deletes the row.
@@ -43,7 +42,6 @@ package struct SetAuditMetadata: CommandPayload {
     }
 
     package static var kind: UInt8 { 124 }
-    package static var introduced: FeatureLevel { .first }
     package static var storesResult: Bool { false }
     package var scopes: [ByteString] { [] }
 

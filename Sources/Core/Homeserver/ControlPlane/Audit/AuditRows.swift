@@ -50,7 +50,6 @@ extension StateReader {
 /// as an outbox message.
 package struct AuditEntryAdded: PartitionMessage {
     package static var kind: UInt8 { 120 }
-    package static var introduced: FeatureLevel { .first }
     package var restoreRule: RestoreRule { .keepAuditLog }
     package var recoveryRule: RecoveryRule { .receiverSurvives }
     package var leaf: [UInt8]

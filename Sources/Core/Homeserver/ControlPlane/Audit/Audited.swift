@@ -16,7 +16,6 @@ package struct Audited: CommandPayload {
     }
 
     package static var kind: UInt8 { 120 }
-    package static var introduced: FeatureLevel { .first }
 
     package func encode(into writer: inout ByteWriter) {
         draft.encode(into: &writer)
@@ -48,13 +47,12 @@ package struct Audited: CommandPayload {
 }
 
 /// A command that records audit events that do not belong to another command. It must be sent to
-/// the audit partition or, from feature level 2, to a region's partition, which queues the entries.
+/// the audit partition or to a region's partition, which queues the entries.
 package struct RecordAuditEvents: CommandPayload {
     package var drafts: [AuditEntryDraft]
     package init(_ drafts: [AuditEntryDraft]) { self.drafts = drafts }
 
     package static var kind: UInt8 { 121 }
-    package static var introduced: FeatureLevel { .first }
     /// The command may use the disk reserve, because an action that frees space must be audited
     /// first.
     package static var isUrgent: Bool { true }

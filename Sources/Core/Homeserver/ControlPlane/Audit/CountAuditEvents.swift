@@ -32,7 +32,6 @@ package struct CountAuditEvents: CommandPayload {
     package init(_ counts: [EventCount]) { self.counts = counts }
 
     package static var kind: UInt8 { 125 }
-    package static var introduced: FeatureLevel { .first }
     package var scopes: [ByteString] { [ByteString(Self.metadataPrefix)] }
 
     package func encode(into writer: inout ByteWriter) {

@@ -17,7 +17,6 @@ package struct ExpireAuditEntries: CommandPayload {
     }
 
     package static var kind: UInt8 { 127 }
-    package static var introduced: FeatureLevel { .integrations }
     package static var storesResult: Bool { false }
     package static var isUrgent: Bool { true }
     package var isAllowedOnLowDisk: Bool { true }
@@ -63,7 +62,6 @@ package struct AuditEntriesExpired: FactPayload {
     static let recordName = "expiry record"
 
     package static var kind: UInt8 { 124 }
-    package static var introduced: FeatureLevel { .integrations }
     package var restoreRule: RestoreRule { .keepAuditLog }
     package var count: UInt64
     package init(count: UInt64) { self.count = count }

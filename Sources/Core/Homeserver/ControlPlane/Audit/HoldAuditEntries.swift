@@ -30,7 +30,6 @@ package struct HoldAuditEntries: CommandPayload {
     }
 
     package static var kind: UInt8 { 128 }
-    package static var introduced: FeatureLevel { .integrations }
     package static var storesResult: Bool { false }
     package var scopes: [ByteString] { [ByteString(Self.metadataPrefix)] }
 

@@ -85,7 +85,6 @@ package struct BeginAuditMonth: CommandPayload {
     package init(_ month: UInt64) { self.month = month }
 
     package static var kind: UInt8 { 123 }
-    package static var introduced: FeatureLevel { .first }
     package static var storesResult: Bool { false }
     package var scopes: [ByteString] { ["months"] }
 
@@ -110,7 +109,6 @@ package struct BeginAuditMonth: CommandPayload {
 /// A fact that records the keys of an audit month.
 package struct AuditMonthBegun: FactPayload {
     package static var kind: UInt8 { 122 }
-    package static var introduced: FeatureLevel { .first }
     package var restoreRule: RestoreRule { .keepAuditLog }
     package var keys: MonthKeys
     package init(_ keys: MonthKeys) { self.keys = keys }

@@ -18,7 +18,6 @@ package struct SetAuditRetention: CommandPayload {
     }
 
     package static var kind: UInt8 { 126 }
-    package static var introduced: FeatureLevel { .integrations }
     package static var isUrgent: Bool { true }
     package var isAllowedOnLowDisk: Bool { true }
     package var scopes: [ByteString] { [ByteString(Self.metadataName)] }

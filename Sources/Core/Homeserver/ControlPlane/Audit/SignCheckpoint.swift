@@ -11,7 +11,6 @@ package struct SignCheckpoint: CommandPayload {
     package init(seed: UInt64) { self.seed = seed }
 
     package static var kind: UInt8 { 122 }
-    package static var introduced: FeatureLevel { .first }
     package static var storesResult: Bool { false }
     package var scopes: [ByteString] { ["checkpoint"] }
 
@@ -40,7 +39,6 @@ package struct SignCheckpoint: CommandPayload {
 /// A fact that records a signed checkpoint. The state store keeps the latest one.
 package struct CheckpointSigned: FactPayload {
     package static var kind: UInt8 { 121 }
-    package static var introduced: FeatureLevel { .first }
     package var restoreRule: RestoreRule { .keepAuditLog }
     package var note: String
     package init(note: String) { self.note = note }

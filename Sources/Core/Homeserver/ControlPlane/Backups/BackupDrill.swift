@@ -134,7 +134,6 @@ extension StateReader {
 /// A fact that records the result of a restore drill for a backup target.
 package struct BackupDrilled: FactPayload {
     package static var kind: UInt8 { 93 }
-    package static var introduced: FeatureLevel { .first }
     package var restoreRule: RestoreRule { .undo }
     package var target: String
     package var key: DrillKind

@@ -3,7 +3,6 @@ package import Primitives
 /// A fact that records that backups to a target were started or stopped.
 package struct BackupPlanSet: FactPayload {
     package static var kind: UInt8 { 92 }
-    package static var introduced: FeatureLevel { .first }
     package var restoreRule: RestoreRule { .stopBackups(self) }
     package var target: String
     /// The configuration, or nil to stop backups to the target.

@@ -29,7 +29,6 @@ package struct BackupWindowRow: Row {
 /// A fact that records a change of the backup window.
 package struct BackupWindowSet: FactPayload {
     package static var kind: UInt8 { 246 }
-    package static var introduced: FeatureLevel { .first }
     package var restoreRule: RestoreRule { .undo }
     package var row: BackupWindowRow
 

@@ -7,7 +7,6 @@ package import Projections
 /// Entries that followed `ends` in other timelines are not part of the new one.
 package struct ClusterRestored: FactPayload {
     package static var kind: UInt8 { 94 }
-    package static var introduced: FeatureLevel { .first }
     package var restoreRule: RestoreRule { .undo }
 
     /// The number of the new timeline.

@@ -9,7 +9,6 @@ package struct RecordDrill: CommandPayload {
     package init(_ fact: BackupDrilled) { self.fact = fact }
 
     package static var kind: UInt8 { 74 }
-    package static var introduced: FeatureLevel { .first }
 
     package func encode(into writer: inout ByteWriter) { fact.encode(into: &writer) }
 

@@ -19,7 +19,6 @@ package struct SetBackupPlan: CommandPayload {
     }
 
     package static var kind: UInt8 { 73 }
-    package static var introduced: FeatureLevel { .first }
 
     package func encode(into writer: inout ByteWriter) {
         BackupPlanSet(target: target, plan: plan).encode(into: &writer)

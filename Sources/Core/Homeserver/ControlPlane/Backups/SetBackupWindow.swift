@@ -15,7 +15,6 @@ package struct SetBackupWindow: CommandPayload {
     }
 
     package static var kind: UInt8 { 246 }
-    package static var introduced: FeatureLevel { .first }
 
     package func encode(into writer: inout ByteWriter) {
         writer.varint(days)

@@ -5,7 +5,6 @@ import Projections
 /// A fact that schedules a shorter backup window. The next `BackupWindowSet` cancels it.
 package struct BackupWindowScheduled: FactPayload {
     package static var kind: UInt8 { 247 }
-    package static var introduced: FeatureLevel { .integrations }
     package var restoreRule: RestoreRule { .undo }
     /// The window that applies from its `shortenedAt` onwards.
     package var row: BackupWindowRow
@@ -35,7 +34,6 @@ package struct ShortenBackupWindow: CommandPayload {
     }
 
     package static var kind: UInt8 { 247 }
-    package static var introduced: FeatureLevel { .integrations }
 
     package func encode(into writer: inout ByteWriter) {
         writer.varint(days)

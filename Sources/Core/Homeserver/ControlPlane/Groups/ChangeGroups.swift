@@ -13,7 +13,6 @@ package enum GroupChanged: FactPayload {
     case link(UserGroupID, RoomID, GroupLinkRow?)
 
     package static var kind: UInt8 { 101 }
-    package static var introduced: FeatureLevel { .integrations }
     package var restoreRule: RestoreRule { .narrowGroups(self) }
 
     /// The fact that deletes the row that this fact concerns.
@@ -92,7 +91,6 @@ package struct ChangeGroups: CommandPayload {
     package init(_ changes: [GroupChanged]) { self.changes = changes }
 
     package static var kind: UInt8 { 101 }
-    package static var introduced: FeatureLevel { .integrations }
 
     package func encode(into writer: inout ByteWriter) {
         writer.varint(changes.count)

@@ -77,7 +77,6 @@ package struct Removals: Hashable, Sendable {
 /// A fact that stores or deletes the decisions about removals.
 package struct RemovalsSet: FactPayload {
     package static var kind: UInt8 { 187 }
-    package static var introduced: FeatureLevel { .integrations }
     package var restoreRule: RestoreRule { .keepHeldLocks(self) }
 
     let removals: Removals
@@ -118,7 +117,6 @@ package struct RemovalsSet: FactPayload {
 /// if they and the users of the last hour exceed the limit.
 package struct ScreenRemovals: CommandPayload {
     package static var kind: UInt8 { 187 }
-    package static var introduced: FeatureLevel { .integrations }
 
     let removals: Removals
     let population: Int

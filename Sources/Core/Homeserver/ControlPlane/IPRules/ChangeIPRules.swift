@@ -63,7 +63,6 @@ package struct ChangeIPRules: CommandPayload {
     }
 
     package static var kind: UInt8 { 150 }
-    package static var introduced: FeatureLevel { .first }
 
     package func encode(into writer: inout ByteWriter) {
         scope.encode(into: &writer)
@@ -174,7 +173,6 @@ package struct ConfirmIPRules: CommandPayload {
     package init(by origin: Origin) { self.origin = origin }
 
     package static var kind: UInt8 { 151 }
-    package static var introduced: FeatureLevel { .first }
     package func encode(into writer: inout ByteWriter) { origin.encode(into: &writer) }
     package init(from reader: inout ByteReader) throws(DecodeError) {
         origin = try Origin(from: &reader)

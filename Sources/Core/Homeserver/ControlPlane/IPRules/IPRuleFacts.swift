@@ -3,7 +3,6 @@ package import Primitives
 /// A fact that replaces one IP rule set and cancels any change that is pending confirmation.
 package struct IPRulesChanged: FactPayload {
     package static var kind: UInt8 { 150 }
-    package static var introduced: FeatureLevel { .first }
     package var restoreRule: RestoreRule { .narrowIPRules(self) }
     package var list: IPRuleSet
 
@@ -27,7 +26,6 @@ package struct IPRulesChanged: FactPayload {
 /// A fact that stores an IP rule change that is pending confirmation, replacing any earlier one.
 package struct PendingRuleChangeSet: FactPayload {
     package static var kind: UInt8 { 151 }
-    package static var introduced: FeatureLevel { .first }
     package var restoreRule: RestoreRule { .undo }
     package var change: PendingRuleChange
 

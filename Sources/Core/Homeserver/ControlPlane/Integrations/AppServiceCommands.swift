@@ -8,7 +8,6 @@ package struct CreateBridgedAccount: UserCommand {
     package init(userID: UserID) { self.userID = userID }
 
     package static var kind: UInt8 { 170 }
-    package static var introduced: FeatureLevel { .integrations }
 
     package func encode(into writer: inout ByteWriter) { writer.string(userID) }
 
@@ -34,7 +33,6 @@ package struct AddAppServiceDevice: UserCommand {
     package init(_ device: AddDevice) { self.device = device }
 
     package static var kind: UInt8 { 171 }
-    package static var introduced: FeatureLevel { .integrations }
     package var userID: UserID { device.userID }
 
     package func encode(into writer: inout ByteWriter) { device.encode(into: &writer) }

@@ -15,7 +15,6 @@ package struct CreateBotAccount: UserCommand {
     }
 
     package static var kind: UInt8 { 162 }
-    package static var introduced: FeatureLevel { .integrations }
 
     package func encode(into writer: inout ByteWriter) {
         writer.string(userID)

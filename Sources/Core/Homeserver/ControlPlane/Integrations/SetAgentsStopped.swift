@@ -4,7 +4,6 @@ import Projections
 /// A fact that stops or resumes all AI agents. It does not change which integrations are paused.
 package struct AgentsStopSet: FactPayload {
     package static var kind: UInt8 { 161 }
-    package static var introduced: FeatureLevel { .integrations }
     package var restoreRule: RestoreRule { .keepAgentsStopped(self) }
     package var isStopped: Bool
 
@@ -31,7 +30,6 @@ package struct SetAgentsStopped: CommandPayload {
     package init(_ isStopped: Bool) { self.isStopped = isStopped }
 
     package static var kind: UInt8 { 161 }
-    package static var introduced: FeatureLevel { .integrations }
 
     package func encode(into writer: inout ByteWriter) { writer.bool(isStopped) }
 

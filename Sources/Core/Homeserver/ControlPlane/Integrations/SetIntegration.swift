@@ -5,7 +5,6 @@ import Projections
 /// A fact that stores or deletes an integration.
 package struct IntegrationSet: FactPayload {
     package static var kind: UInt8 { 160 }
-    package static var introduced: FeatureLevel { .integrations }
     package var restoreRule: RestoreRule { .keepIntegration(self) }
     package let id: IntegrationID
     /// The new row, or nil to delete the integration.
@@ -56,7 +55,6 @@ package struct SetIntegration: CommandPayload {
     package init(_ change: IntegrationSet) { self.change = change }
 
     package static var kind: UInt8 { 160 }
-    package static var introduced: FeatureLevel { .integrations }
 
     package func encode(into writer: inout ByteWriter) { change.encode(into: &writer) }
 

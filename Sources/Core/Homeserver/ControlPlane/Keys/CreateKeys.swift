@@ -13,7 +13,6 @@ package struct CreateKeys: CommandPayload {
     }
 
     package static var kind: UInt8 { 50 }
-    package static var introduced: FeatureLevel { .first }
 
     package func encode(into writer: inout ByteWriter) {
         writer.u16(partition.raw)

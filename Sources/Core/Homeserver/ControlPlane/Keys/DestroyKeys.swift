@@ -13,7 +13,6 @@ package struct DestroyKeys: CommandPayload {
     }
 
     package static var kind: UInt8 { 51 }
-    package static var introduced: FeatureLevel { .first }
 
     package func encode(into writer: inout ByteWriter) {
         writer.varint(keyIDs.count)

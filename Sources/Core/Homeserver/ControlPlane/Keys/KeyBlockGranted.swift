@@ -4,7 +4,6 @@ package import Primitives
 /// are already durable.
 package struct KeyBlockGranted: PartitionMessage {
     package static var kind: UInt8 { 63 }
-    package static var introduced: FeatureLevel { .first }
     package var restoreRule: RestoreRule { .undo }
     package var recoveryRule: RecoveryRule { .requestedAgain }
     package var first: UInt64

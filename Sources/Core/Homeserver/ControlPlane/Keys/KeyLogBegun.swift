@@ -7,7 +7,6 @@ import Projections
 /// entries can be deleted once all `KeysRewrapped` facts, including the last, are in the log.
 package struct KeyLogBegun: FactPayload {
     package static var kind: UInt8 { 72 }
-    package static var introduced: FeatureLevel { .first }
     package var restoreRule: RestoreRule { .keepKeys }
     /// The wrap epoch under which live keys are wrapped from this entry onward.
     package var epoch: UInt32

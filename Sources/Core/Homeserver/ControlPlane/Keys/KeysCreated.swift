@@ -8,7 +8,6 @@ import Projections
 /// (`KeyLogBegun`).
 package struct KeysCreated: FactPayload {
     package static var kind: UInt8 { 70 }
-    package static var introduced: FeatureLevel { .first }
     package var restoreRule: RestoreRule { .keepKeys }
     package var first: UInt64
     package var partition: UInt16

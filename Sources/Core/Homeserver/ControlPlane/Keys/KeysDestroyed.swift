@@ -5,7 +5,6 @@ import Projections
 /// A fact that permanently destroys keys.
 package struct KeysDestroyed: FactPayload {
     package static var kind: UInt8 { 71 }
-    package static var introduced: FeatureLevel { .first }
     package var restoreRule: RestoreRule { .keepKeys }
     package var keyIDs: [UInt64]
 

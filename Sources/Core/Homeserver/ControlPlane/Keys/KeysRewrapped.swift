@@ -5,7 +5,6 @@ import Projections
 /// wrapped under `epoch`, and the IDs of the destroyed keys.
 package struct KeysRewrapped: FactPayload {
     package static var kind: UInt8 { 73 }
-    package static var introduced: FeatureLevel { .first }
     package var restoreRule: RestoreRule { .keepKeys }
     package var epoch: UInt32
     package var through: UInt64

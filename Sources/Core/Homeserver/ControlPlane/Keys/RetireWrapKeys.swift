@@ -7,7 +7,6 @@ package struct RetireWrapKeys: CommandPayload {
     package init(_ fact: WrapKeysRetired) { self.fact = fact }
 
     package static var kind: UInt8 { 192 }
-    package static var introduced: FeatureLevel { .first }
 
     package func encode(into writer: inout ByteWriter) { fact.encode(into: &writer) }
 

@@ -19,7 +19,6 @@ package struct RewrapKeys: CommandPayload {
     }
 
     package static var kind: UInt8 { 52 }
-    package static var introduced: FeatureLevel { .first }
 
     package func encode(into writer: inout ByteWriter) {
         writer.u32(epoch)

@@ -14,7 +14,6 @@ package struct RotateServerKeys: CommandPayload {
     }
 
     package static var kind: UInt8 { 210 }
-    package static var introduced: FeatureLevel { .integrations }
 
     package func encode(into writer: inout ByteWriter) {
         writer.bool(isCompromised)

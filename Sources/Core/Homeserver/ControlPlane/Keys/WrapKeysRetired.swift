@@ -4,7 +4,6 @@ import Projections
 /// A fact that retires the wrap keys up to an epoch, because removed nodes may still hold them.
 package struct WrapKeysRetired: FactPayload {
     package static var kind: UInt8 { 192 }
-    package static var introduced: FeatureLevel { .first }
     package var restoreRule: RestoreRule { .undo }
     /// The highest retired wrap epoch.
     package var epoch: UInt32

@@ -27,7 +27,6 @@ package struct AdmitNode: CommandPayload {
     }
 
     package static var kind: UInt8 { 72 }
-    package static var introduced: FeatureLevel { .first }
 
     package func encode(into writer: inout ByteWriter) {
         writer.blob(tokenHash)

@@ -30,7 +30,6 @@ package struct ChangeNode: CommandPayload {
     }
 
     package static var kind: UInt8 { 70 }
-    package static var introduced: FeatureLevel { .first }
     package static var version: UInt8 { NodeDescription.version }
     /// The encoding of `label`. The other changes are encoded as the node's new state.
     private static var labelTag: UInt8 { 0 }

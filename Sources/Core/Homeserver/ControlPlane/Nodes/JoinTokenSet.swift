@@ -3,7 +3,6 @@ package import Primitives
 /// A fact that records that a join token was created, used or deleted.
 package struct JoinTokenSet: FactPayload {
     package static var kind: UInt8 { 91 }
-    package static var introduced: FeatureLevel { .first }
     package var restoreRule: RestoreRule { .revokeJoinToken(self) }
     /// The name of the node that the token is for.
     package var name: String

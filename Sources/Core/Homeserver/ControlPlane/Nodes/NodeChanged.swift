@@ -4,7 +4,6 @@ package import Primitives
 /// removed.
 package struct NodeChanged: FactPayload {
     package static var kind: UInt8 { 90 }
-    package static var introduced: FeatureLevel { .first }
     package var restoreRule: RestoreRule { .undo }
     package static var version: UInt8 { NodeDescription.version }
     package var node: NodeID

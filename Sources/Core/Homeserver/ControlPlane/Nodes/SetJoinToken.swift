@@ -20,7 +20,6 @@ package struct SetJoinToken: CommandPayload {
     }
 
     package static var kind: UInt8 { 71 }
-    package static var introduced: FeatureLevel { .first }
 
     package func encode(into writer: inout ByteWriter) {
         JoinTokenSet(name: name, token: token).encode(into: &writer)

@@ -43,7 +43,6 @@ package struct StopLease: Row {
 /// A fact that replaces or deletes the stop lease.
 package struct StopLeaseSet: FactPayload {
     package static var kind: UInt8 { 97 }
-    package static var introduced: FeatureLevel { .integrations }
     package var restoreRule: RestoreRule { .undo }
     package var lease: StopLease?
 
@@ -76,7 +75,6 @@ package struct SetStopLease: CommandPayload {
     }
 
     package static var kind: UInt8 { 78 }
-    package static var introduced: FeatureLevel { .integrations }
 
     package func encode(into writer: inout ByteWriter) {
         StopLeaseSet(lease).encode(into: &writer)

@@ -40,7 +40,6 @@ package struct PolicyRow: Row {
 /// A fact that replaces the row of one policy.
 package struct PolicySet: FactPayload {
     package static var kind: UInt8 { 142 }
-    package static var introduced: FeatureLevel { .integrations }
     package var restoreRule: RestoreRule { row.isSecurity ? .narrowPolicy(row) : .undo }
     package var row: PolicyRow
 
@@ -68,7 +67,6 @@ package struct SetPolicy: CommandPayload {
     }
 
     package static var kind: UInt8 { 142 }
-    package static var introduced: FeatureLevel { .integrations }
 
     package func encode(into writer: inout ByteWriter) {
         row.encode(into: &writer)

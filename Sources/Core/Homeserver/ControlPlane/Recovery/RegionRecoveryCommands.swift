@@ -12,7 +12,6 @@ package struct StartRegionRecovery: CommandPayload {
     package init(region: String) { self.region = region }
 
     package static var kind: UInt8 { 84 }
-    package static var introduced: FeatureLevel { .integrations }
 
     package func encode(into writer: inout ByteWriter) { writer.string(region) }
 
@@ -75,7 +74,6 @@ package struct ReportRegionRecovery: CommandPayload {
     }
 
     package static var kind: UInt8 { 98 }
-    package static var introduced: FeatureLevel { .integrations }
 
     package func encode(into writer: inout ByteWriter) {
         writer.varint(number)
@@ -142,7 +140,6 @@ package struct CompleteRegionRecovery: CommandPayload {
     package init(number: UInt64) { self.number = number }
 
     package static var kind: UInt8 { 105 }
-    package static var introduced: FeatureLevel { .integrations }
 
     package func encode(into writer: inout ByteWriter) { writer.varint(number) }
 

@@ -163,7 +163,6 @@ package struct RegionRecoveryRow: Row {
 /// A fact that records the start or the progress of a region's recovery.
 package struct RegionRecoverySet: FactPayload {
     package static var kind: UInt8 { 84 }
-    package static var introduced: FeatureLevel { .integrations }
     package var restoreRule: RestoreRule { .undo }
     package var row: RegionRecoveryRow
 

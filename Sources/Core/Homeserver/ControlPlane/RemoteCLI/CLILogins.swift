@@ -22,7 +22,6 @@ extension StateReader {
 /// These logins are not Matrix devices. Locking the account ends all of them.
 package struct CLILoginsSet: FactPayload {
     package static var kind: UInt8 { 153 }
-    package static var introduced: FeatureLevel { .first }
     package var restoreRule: RestoreRule { .sessions(.endCLILogins(userID)) }
     package var userID: UserID
     /// The logins, most recent last.
@@ -65,7 +64,6 @@ package struct OpenCLILogin: CommandPayload {
     }
 
     package static var kind: UInt8 { 153 }
-    package static var introduced: FeatureLevel { .first }
 
     package func encode(into writer: inout ByteWriter) {
         writer.string(code)
@@ -126,7 +124,6 @@ package struct CloseCLILogin: UserCommand {
     }
 
     package static var kind: UInt8 { 154 }
-    package static var introduced: FeatureLevel { .first }
 
     package func encode(into writer: inout ByteWriter) {
         writer.string(userID)

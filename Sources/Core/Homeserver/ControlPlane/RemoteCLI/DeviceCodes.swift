@@ -50,7 +50,6 @@ extension StateReader {
 /// A fact that stores the approval of a user code, or deletes it if `approval` is nil.
 package struct DeviceCodeSet: FactPayload {
     package static var kind: UInt8 { 152 }
-    package static var introduced: FeatureLevel { .first }
     package var restoreRule: RestoreRule { .undo }
     package var code: String
     package var approval: DeviceCodeApproval?
@@ -92,7 +91,6 @@ package struct ApproveDeviceCode: CommandPayload {
     }
 
     package static var kind: UInt8 { 152 }
-    package static var introduced: FeatureLevel { .first }
 
     package func encode(into writer: inout ByteWriter) {
         writer.string(code)

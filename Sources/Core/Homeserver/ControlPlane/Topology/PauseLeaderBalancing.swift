@@ -9,7 +9,6 @@ package struct PauseLeaderBalancing: CommandPayload {
     package init() {}
 
     package static var kind: UInt8 { 76 }
-    package static var introduced: FeatureLevel { .first }
 
     package func encode(into writer: inout ByteWriter) {}
 

@@ -13,7 +13,6 @@ package enum SurvivalGoal: UInt8, Sendable, CaseIterable {
     var forSharedPartitions: PartitionGoal { self == .zone ? .zone : .region }
     /// The goal of the reserved partitions that belong to a region.
     var forRegionalPartitions: PartitionGoal { self == .region ? .region : .zone }
-    var requiredLevel: FeatureLevel { self == .mixed ? .integrations : .first }
 }
 
 /// The largest failure that the voters of one partition must survive.

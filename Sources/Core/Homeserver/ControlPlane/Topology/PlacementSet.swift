@@ -43,8 +43,6 @@ package struct PlacementRow: Row {
 /// A fact that records a new placement policy, a new region or a pause of leader balancing.
 package struct PlacementSet: FactPayload {
     package static var kind: UInt8 { 95 }
-    package static var introduced: FeatureLevel { .first }
-    package var requiredLevel: FeatureLevel { row.policy?.goal.requiredLevel ?? .first }
     package var restoreRule: RestoreRule { .undo }
     package var row: PlacementRow
 

@@ -12,8 +12,6 @@ package struct SetPlacementPolicy: CommandPayload {
     package init(_ policy: PlacementPolicy?) { self.policy = policy }
 
     package static var kind: UInt8 { 75 }
-    package static var introduced: FeatureLevel { .first }
-    package var requiredLevel: FeatureLevel { policy?.goal.requiredLevel ?? .first }
 
     package func encode(into writer: inout ByteWriter) {
         PlacementPolicy.encode(policy, into: &writer)

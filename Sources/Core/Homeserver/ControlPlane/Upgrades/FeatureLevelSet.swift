@@ -17,8 +17,7 @@ package struct FeatureLevelRow: Row {
 /// A fact that records that the cluster's feature level was raised.
 package struct FeatureLevelSet: FactPayload {
     package static var kind: UInt8 { 96 }
-    package static var introduced: FeatureLevel { .first }
-    package var restoreRule: RestoreRule { .undoFinalization(self) }
+    package var restoreRule: RestoreRule { .keepFinalization(self) }
     package var level: FeatureLevel
 
     package init(_ level: FeatureLevel) { self.level = level }
@@ -45,13 +44,17 @@ extension StateKeys {
 
 extension StateReader {
     /// Returns the cluster's feature level. The reader must belong to the control partition.
-    package func featureLevel() throws -> FeatureLevel {
+    package func featureLevel() throws -> FeatureLevel { max(try storedFeatureLevel(), .lowest) }
+
+    /// Returns the level that the control partition records. After a migration, it is below
+    /// `featureLevel` until the partition's leader has raised it.
+    package func storedFeatureLevel() throws -> FeatureLevel {
         try self[keys.featureLevel]?.level ?? .first
     }
 
-    /// Returns the level at which the cluster was created. The reader must belong to the control
-    /// partition.
-    package func initialFeatureLevel() throws -> FeatureLevel {
-        try self[keys.initialFeatureLevel]?.level ?? .first
+    /// Returns whether release 0.9.0, which recorded no initial level, created the cluster. The
+    /// reader must belong to the control partition.
+    package func wasCreatedByFirstRelease() throws -> Bool {
+        try self[keys.initialFeatureLevel] == nil
     }
 }

@@ -17,7 +17,6 @@ package struct SetFeatureLevel: CommandPayload {
     }
 
     package static var kind: UInt8 { 77 }
-    package static var introduced: FeatureLevel { .first }
 
     package func encode(into writer: inout ByteWriter) {
         writer.u8(level.raw)
@@ -44,7 +43,7 @@ package struct SetFeatureLevel: CommandPayload {
         guard decider.partition == .control else {
             return .rejected(.forbidden("Only the control partition stores the feature level"))
         }
-        guard level > (try decider.rows.featureLevel()) else { return .append([], .done) }
+        guard level > (try decider.rows.storedFeatureLevel()) else { return .append([], .done) }
         let nodes = try decider.rows.nodes()
         var members = nodes.filter { !$0.row.state.isRemoved }.map { $0.id }
         // The node that bootstrapped the cluster has no row until it is first changed.

@@ -43,7 +43,7 @@ package struct SetTestMarker: CommandPayload {
 
     /// With the value 0, the command imitates an old command that produces a new fact, which only
     /// the leader's check of facts can stop.
-    package var requiredLevel: FeatureLevel { value == 0 ? .first : .test }
+    package var requiredLevel: FeatureLevel { value == 0 ? .lowest : .test }
 
     package func encode(into writer: inout ByteWriter) { writer.u64(value) }
 

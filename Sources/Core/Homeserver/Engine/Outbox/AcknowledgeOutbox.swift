@@ -11,7 +11,6 @@ package struct AcknowledgeOutbox: CommandPayload {
     }
 
     package static var kind: UInt8 { 61 }
-    package static var introduced: FeatureLevel { .first }
 
     package func encode(into writer: inout ByteWriter) {
         writer.u16(target.raw)

@@ -21,7 +21,6 @@ package struct DeliverMessage: CommandPayload {
     }
 
     package static var kind: UInt8 { 60 }
-    package static var introduced: FeatureLevel { .first }
     package var requiredLevel: FeatureLevel { message.requiredLevel }
 
     package func encode(into writer: inout ByteWriter) {
@@ -76,8 +75,7 @@ package struct DeliverMessage: CommandPayload {
         case nil: break
         }
         if case .deviceListChanged(let change) = message,
-            decider.map.areDistant(source, decider.partition),
-            decider.featureLevel >= DeviceListReceived.introduced
+            decider.map.areDistant(source, decider.partition)
         {
             let received = DeviceListReceived(userID: change.userID, sequence: sequence)
             facts.append(.deviceListReceived(received))

@@ -3,7 +3,6 @@ package import Primitives
 /// A fact that records that `target` has applied all outbox messages up to sequence number `upTo`.
 package struct OutboxAcknowledged: FactPayload {
     package static var kind: UInt8 { 62 }
-    package static var introduced: FeatureLevel { .first }
     package var restoreRule: RestoreRule { .outbox(.skipAcknowledgedAuditEntries(self)) }
     package var target: UInt16
     package var upTo: UInt64

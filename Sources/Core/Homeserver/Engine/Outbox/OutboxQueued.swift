@@ -5,7 +5,6 @@ import Projections
 /// partition to apply.
 package struct OutboxQueued: FactPayload {
     package static var kind: UInt8 { 60 }
-    package static var introduced: FeatureLevel { .first }
     package var restoreRule: RestoreRule { .outbox(.deliverAuditEntry(self)) }
     package var target: UInt16
     package var message: [UInt8]
@@ -17,7 +16,7 @@ package struct OutboxQueued: FactPayload {
 
     package var requiredLevel: FeatureLevel {
         var reader = ByteReader(message)
-        return (try? Fact(from: &reader))?.requiredLevel ?? .first
+        return (try? Fact(from: &reader))?.requiredLevel ?? .lowest
     }
 
     package func encode(into writer: inout ByteWriter) {

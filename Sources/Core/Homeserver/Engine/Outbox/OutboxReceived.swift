@@ -5,7 +5,6 @@ import Projections
 /// outbox of `source`.
 package struct OutboxReceived: FactPayload {
     package static var kind: UInt8 { 61 }
-    package static var introduced: FeatureLevel { .first }
     package var restoreRule: RestoreRule { .outbox(.skipReceivedAuditEntries(self)) }
     package var source: UInt16
     package var sequence: UInt64

@@ -6,7 +6,6 @@ package import Primitives
 /// A repair can be repeated, and has no effect after the partition's repair `finish`.
 package struct Reconcile: CommandPayload {
     package static var kind: UInt8 { 219 }
-    package static var introduced: FeatureLevel { .integrations }
     package static var storesResult: Bool { false }
     package static var isUrgent: Bool { true }
     /// The maximum number of device list changes in one command.

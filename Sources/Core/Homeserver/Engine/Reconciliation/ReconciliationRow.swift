@@ -53,7 +53,6 @@ package struct ReconciliationRow: Row {
 /// A fact that ends the repairs of a recovery in one partition, and opens the partition.
 package struct PartitionReconciled: FactPayload {
     package static var kind: UInt8 { 219 }
-    package static var introduced: FeatureLevel { .integrations }
     /// The restored cluster completes the reconciliation again.
     package var restoreRule: RestoreRule { .undo }
     package var recovery: UInt64

@@ -7,7 +7,6 @@ package struct AppendRecord: CommandPayload {
     package init(bytes: [UInt8]) { self.bytes = bytes }
 
     package static var kind: UInt8 { 80 }
-    package static var introduced: FeatureLevel { .first }
     package static var storesResult: Bool { false }
 
     package func encode(into writer: inout ByteWriter) { writer.blob(bytes) }

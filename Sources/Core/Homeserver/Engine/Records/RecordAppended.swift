@@ -4,7 +4,6 @@ import Projections
 /// A fact that contains opaque benchmark bytes. Like a room message, it is also stored as a row.
 package struct RecordAppended: FactPayload {
     package static var kind: UInt8 { 100 }
-    package static var introduced: FeatureLevel { .first }
     package var restoreRule: RestoreRule { .undo }
     package var bytes: [UInt8]
     package init(bytes: [UInt8]) { self.bytes = bytes }

@@ -57,7 +57,7 @@ extension Fact {
         case .media(.undoUpload): return (.upload, nil)
         case .media(.keepPurge(let fact)): return (.purge, ByteString(fact.userID))
         case .media(.keepDeferredPurge): return (.purge, nil)
-        case .undo, .keepAuditLog, .keepKeys, .undoFinalization, .followRoom, .stopBackups, .outbox,
+        case .undo, .keepAuditLog, .keepKeys, .keepFinalization, .followRoom, .stopBackups, .outbox,
             .keepHeldLocks, .revokeJoinToken:
             return nil
         }

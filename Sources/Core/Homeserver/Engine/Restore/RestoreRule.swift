@@ -19,8 +19,8 @@ package enum RestoreRule: Sendable {
     case undoAccount(AccountCreated)
     /// A later room is discarded. An earlier room is reported if the restore revives its key.
     case undoRoom(RoomCreated)
-    /// A later feature level is discarded, unless the restored data needs it.
-    case undoFinalization(FeatureLevelSet)
+    /// A later feature level is kept, because the facts that outlast the restore can need it.
+    case keepFinalization(FeatureLevelSet)
 
     /// The account keeps only the permissions that it held continuously since the restore point.
     case narrowRole(RoleSet)

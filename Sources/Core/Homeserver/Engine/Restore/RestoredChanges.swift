@@ -8,8 +8,8 @@ package import Projections
 /// For each partition, it receives the Raft snapshot, then the facts up to the restore point, and
 /// then the later facts.
 package struct RestoredChanges {
-    /// The feature level that the restored data needs.
-    package private(set) var level = FeatureLevel.first
+    /// The feature level of the restored cluster: the highest one that the source has reached.
+    package private(set) var level = FeatureLevel.lowest
     /// The IDs of the destroyed keys that the restore revives.
     package var revivedKeys: Set<UInt64> = []
     /// The users and rooms that become readable again because of `revivedKeys`.
@@ -138,7 +138,7 @@ package struct RestoredChanges {
             if needsEvents { rooms.recordRestored(appended.event, in: appended.roomID) }
         case .followRoom(let message):
             if needsEvents { rooms.recordDelivery(of: message.eventID) }
-        case .undoFinalization(let change): require(change.level)
+        case .keepFinalization(let change): require(change.level)
         case .narrowGroups(let change): groups.recordRestored(change)
         case .narrowRole(let change): roles.recordRestored(change)
         case .cancelApproval(let change): roles.recordRestored(change)
@@ -190,7 +190,6 @@ package struct RestoredChanges {
             }
         } else {
             try sessions[partition]?.recordLater(rowOf: table, &key, value)
-            require(sessions[partition]?.requiredLevel ?? .first)
         }
     }
 
@@ -328,6 +327,7 @@ package struct RestoredChanges {
 
     /// Applies the restore rule of a later fact.
     private mutating func keep(_ fact: Fact, of partition: PartitionID) {
+        require(fact.requiredLevel)
         switch fact.restoreRule {
         case .keepLatest(let subject): sessions[partition]?.keepLatest(fact, for: subject)
         case .undoAccount(let account):
@@ -339,19 +339,16 @@ package struct RestoredChanges {
             for user in change.removals.users {
                 heldLocks[user] = change.removals.state == .held ? change.time : nil
             }
-            if !heldLocks.isEmpty { require(fact.requiredLevel) }
         case .keepPendingLock(let request) where request.stage == .queued:
             queuedLocks[partition, default: []].insert(request)
-            require(fact.requiredLevel)
         case .keepPendingLock(let request): receivedLocks.insert(request.with(.queued))
         case .narrowRole(let change): roles.recordLater(change)
         case .cancelApproval(let change):
             roles.recordLater(change)
             laterErasures[ByteString(change.id)] = change.row?.neverExpires == true ? change : nil
         case .narrowIPRules(let change): ipRules.recordLater(change)
-        case .narrowPolicy(let row):
-            require(fact.requiredLevel)
-            policies.latest[row.name] = row
+        case .narrowPolicy(let row): policies.latest[row.name] = row
+        case .keepFinalization(let change): require(change.level)
         case .keepIntegration(let change): integrations.recordLater(change)
         case .keepAgentsStopped(let change): integrations.recordLater(change)
         case .keepHold(let change):
@@ -366,11 +363,10 @@ package struct RestoredChanges {
             } else {
                 laterQuarantines[partition]?.remove(ByteString(change.mediaID))
             }
-        case .undo, .keepAuditLog, .keepKeys, .undoRoom, .undoFinalization, .stopBackups,
+        case .undo, .keepAuditLog, .keepKeys, .undoRoom, .stopBackups,
             .revokeJoinToken, .keepModeration, .followRoom, .media, .outbox:
             break
         }
-        require(sessions[partition]?.requiredLevel ?? .first)
     }
 
     /// Applies the restore rule of an untrusted fact that the administrator has confirmed.
@@ -470,7 +466,6 @@ package struct RestoredChanges {
             in: map,
             homes: homes,
             of: server,
-            at: level,
             destroyedKeys: destroyedKeys,
             with: append
         )
@@ -491,8 +486,7 @@ package struct RestoredChanges {
         lostAt time: WallTime? = nil
     ) -> [Fact] {
         var restored = sessions[partition] ?? RestoredSessions()
-        let hasSoftLogout = level >= SessionsEnded.introduced
-        if hasGaps || time != nil { restored.endAll(keepingDevices: !hasGaps && hasSoftLogout) }
+        if hasGaps || time != nil { restored.endAll(keepingDevices: !hasGaps) }
         let holds = (laterHolds[partition] ?? [:]).sorted { $0.key < $1.key }
         let erased = erasedAccounts(in: [restored]).keys.sorted()
         var facts = restored.finish(deactivating: erased)
@@ -501,7 +495,7 @@ package struct RestoredChanges {
             Fact.mediaQuarantined(MediaQuarantined(mediaID: $0.raw, isQuarantined: true))
         }
         facts += pendingLockFacts(of: partition)
-        guard let time, hasSoftLogout else { return facts }
+        guard let time else { return facts }
         return facts
             + restored.accounts.keys.sorted().map { user in
                 .sessionsEnded(
@@ -515,17 +509,6 @@ package struct RestoredChanges {
             }
     }
 
-    /// Ends all browser sessions if the feature level stores no hashes of their cookies. A cookie
-    /// could otherwise belong to another account with the same name. Call it after the last entry.
-    ///
-    /// - Parameter time: The current time, which exceeds every password version of another timeline.
-    package mutating func endUnrecordedBrowserSessions(at time: WallTime) {
-        guard level < SessionsEnded.introduced else { return }
-        for home in Array(sessions.keys) {
-            sessions[home]?.discardPasswordVersions(upTo: time.milliseconds)
-        }
-    }
-
     /// Makes the server refuse all clients until an administrator changes the IP rules.
     package mutating func denyAllAddresses() { ipRules.denyAll() }
 
@@ -536,12 +519,11 @@ package struct RestoredChanges {
 
     /// Returns the facts to append to the control partition.
     package func controlFacts(pausingIntegrations: Bool, pausingExpiry: Bool) -> [Fact] {
-        // A Raft snapshot can need a higher level than the control partition records.
-        var facts: [Fact] = level > .first ? [.featureLevelSet(FeatureLevelSet(level))] : []
+        var facts: [Fact] = [.featureLevelSet(FeatureLevelSet(level))]
         facts += roles.facts + ipRules.facts + policies.facts
         var integrations = integrations
         if pausingIntegrations { integrations.pauseAll() }
-        if level >= .integrations { facts += integrations.facts }
+        facts += integrations.facts
         facts += groups.facts(pausing: pausingIntegrations) + pendingLockFacts(of: .control)
         for (user, time) in heldLocks.sorted(by: { $0.key < $1.key })
         where sessions.values.contains(where: { $0.accounts[user] != nil }) {

@@ -293,7 +293,6 @@ struct RestoredRooms {
         in map: PartitionMap,
         homes: [UserID: PartitionID],
         of server: ServerName,
-        at level: FeatureLevel,
         destroyedKeys: Set<UInt64>,
         with append: (PartitionID, [Fact]) throws -> LogIndex
     ) throws {
@@ -314,12 +313,11 @@ struct RestoredRooms {
             func appendEvent(_ original: StoredEvent) throws -> LogIndex {
                 // The events are not appended in their original order.
                 var event = original
-                let arrival = clock.arrival(
+                event.arrival = clock.arrival(
                     of: event,
                     receivedAt: event.receivedAt,
                     logTime: event.arrival?.logTime
                 )
-                event.arrival = level >= .integrations ? arrival : nil
                 clock.observe(event)
                 return try append(
                     partition,

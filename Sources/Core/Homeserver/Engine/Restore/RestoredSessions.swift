@@ -34,8 +34,6 @@ struct RestoredSessions {
     private var keyOwners: [UserID: [DeviceID: OneTimeKeysVoided.Device]] = [:]
     /// The last revocation of each kind for each account, device and token.
     private var revocations: [RestoreRule.Subject: Fact] = [:]
-    /// The feature level that the kept facts need.
-    private(set) var requiredLevel = FeatureLevel.first
 
     /// Processes a row of the Raft snapshot.
     mutating func recordRestored(
@@ -187,7 +185,6 @@ struct RestoredSessions {
         revocations[.kind(user)] = nil
         guard latest.kind < restored.kind else { return }
         revocations[.kind(user)] = fact
-        requiredLevel = fact.requiredLevel
     }
 
     private mutating func narrow(to latest: EmailSet) {
@@ -202,7 +199,6 @@ struct RestoredSessions {
         else { return }
         addresses[user] = row
         revocations[.email(user)] = .emailSet(EmailSet(userID: user, row: row))
-        requiredLevel = max(requiredLevel, EmailSet.introduced)
     }
 
     private mutating func narrow(to latest: EmailDigestSet) {
@@ -211,7 +207,6 @@ struct RestoredSessions {
         revocations[.emailDigest(user)] = nil
         guard !latest.row.isSubscribed else { return }
         revocations[.emailDigest(user)] = fact
-        requiredLevel = fact.requiredLevel
     }
 
     private mutating func lock(_ user: UserID) {
@@ -261,7 +256,6 @@ struct RestoredSessions {
             fact = .sessionsEnded(ended)
         }
         revocations[subject] = fact
-        requiredLevel = max(requiredLevel, fact.requiredLevel)
     }
 
     /// Returns whether a later fact concerns an account that is active at the restore point.
@@ -359,15 +353,6 @@ struct RestoredSessions {
         }
         for user in cliUsers { endCLILogins(of: user) }
         for user in openIDUsers { revokeOpenIDTokens(of: user) }
-    }
-
-    /// Ends the browser sessions and login tokens of all accounts, without `SessionsEnded`.
-    ///
-    /// - Parameter version: A password version that no lost entry has exceeded.
-    mutating func discardPasswordVersions(upTo version: UInt64) {
-        for (user, account) in accounts where !account.isDeactivated {
-            discardedCredentials[user] = max(discardedCredentials[user] ?? 0, version)
-        }
     }
 
     private mutating func signOut(_ device: DeviceID, of user: UserID) {

@@ -4,7 +4,6 @@ package import Projections
 /// A fact that tells every replica to take a Raft snapshot of its rows as of this log entry.
 package struct SnapshotDue: FactPayload {
     package static var kind: UInt8 { 224 }
-    package static var introduced: FeatureLevel { .first }
     package var restoreRule: RestoreRule { .undo }
     private static let chunkBytesMax = 16 << 20
 

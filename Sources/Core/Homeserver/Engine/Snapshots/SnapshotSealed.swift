@@ -5,7 +5,6 @@ package import Primitives
 /// places the snapshot under the hash chain of the log.
 package struct SnapshotSealed: FactPayload {
     package static var kind: UInt8 { 225 }
-    package static var introduced: FeatureLevel { .first }
     package var restoreRule: RestoreRule { .undo }
 
     /// The index of the `SnapshotDue` entry.

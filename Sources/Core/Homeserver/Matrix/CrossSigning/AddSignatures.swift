@@ -17,7 +17,6 @@ package struct AddSignatures: UserCommand {
     }
 
     package static var kind: UInt8 { 39 }
-    package static var introduced: FeatureLevel { .first }
 
     package func encode(into writer: inout ByteWriter) {
         writer.string(userID)
@@ -89,7 +88,6 @@ package struct AddSignatures: UserCommand {
 /// A fact that records signatures that a user added to devices or master keys.
 package struct SignaturesAdded: FactPayload {
     package static var kind: UInt8 { 49 }
-    package static var introduced: FeatureLevel { .first }
     package var restoreRule: RestoreRule { .undo }
     package var userID: UserID
     package var signatures: [KeySignature]

@@ -15,7 +15,6 @@ package struct SetCrossSigningKeys: UserCommand {
     }
 
     package static var kind: UInt8 { 38 }
-    package static var introduced: FeatureLevel { .first }
 
     package func encode(into writer: inout ByteWriter) {
         writer.string(userID)
@@ -77,7 +76,6 @@ package struct SetCrossSigningKeys: UserCommand {
 /// A fact that records a user's current cross-signing keys.
 package struct CrossSigningSet: FactPayload {
     package static var kind: UInt8 { 48 }
-    package static var introduced: FeatureLevel { .first }
     package var restoreRule: RestoreRule { .undo }
     package var userID: UserID
     package var keys: CrossSigningKeys

@@ -33,7 +33,6 @@ package struct SetDehydratedDevice: UserCommand {
     }
 
     package static var kind: UInt8 { 46 }
-    package static var introduced: FeatureLevel { .first }
 
     package func encode(into writer: inout ByteWriter) {
         writer.string(userID)
@@ -114,7 +113,6 @@ package struct SetDehydratedDevice: UserCommand {
 /// A fact that records an account's new dehydrated device.
 package struct DehydratedDeviceSet: FactPayload {
     package static var kind: UInt8 { 59 }
-    package static var introduced: FeatureLevel { .first }
     package var restoreRule: RestoreRule { .undo }
     package var userID: UserID
     package var deviceID: DeviceID

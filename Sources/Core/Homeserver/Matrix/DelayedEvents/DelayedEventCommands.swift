@@ -52,7 +52,6 @@ package struct RestartDelayedEvent: DelayedEventCommand {
     package init(_ id: DelayedEventID) { self.id = id }
 
     package static var kind: UInt8 { 131 }
-    package static var introduced: FeatureLevel { .first }
     /// A repetition only postpones the event further.
     package static var storesResult: Bool { false }
 
@@ -95,7 +94,6 @@ package struct FinishDelayedEvent: DelayedEventCommand {
     }
 
     package static var kind: UInt8 { 132 }
-    package static var introduced: FeatureLevel { .first }
 
     package func encode(into writer: inout ByteWriter) {
         id.encode(into: &writer)
@@ -127,7 +125,6 @@ package struct FireDelayedEvent: DelayedEventCommand {
     package init(_ id: DelayedEventID) { self.id = id }
 
     package static var kind: UInt8 { 133 }
-    package static var introduced: FeatureLevel { .first }
     /// A repetition finds no row.
     package static var storesResult: Bool { false }
 

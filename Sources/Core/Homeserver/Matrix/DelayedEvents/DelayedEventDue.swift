@@ -6,7 +6,6 @@ package import Primitives
 /// message arrives, and records a result under `DelayedEventID.refusalID` if it rejects the event.
 package struct DelayedEventDue: PartitionMessage {
     package static var kind: UInt8 { 133 }
-    package static var introduced: FeatureLevel { .first }
     package var restoreRule: RestoreRule { .undo }
     package var recoveryRule: RecoveryRule { .lost }
     package var id: DelayedEventID
@@ -63,7 +62,6 @@ package struct CheckDelayedEvent: CommandPayload {
     package init(_ event: DelayedEvent) { self.event = event }
 
     package static var kind: UInt8 { 134 }
-    package static var introduced: FeatureLevel { .integrations }
     package static var storesResult: Bool { false }
     package var scopes: [ByteString] { [] }
 

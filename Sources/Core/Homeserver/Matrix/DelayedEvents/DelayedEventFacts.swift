@@ -3,7 +3,6 @@ package import Primitives
 /// A fact that stores a delayed event and starts its delay.
 package struct DelayedEventScheduled: FactPayload {
     package static var kind: UInt8 { 130 }
-    package static var introduced: FeatureLevel { .first }
     package var restoreRule: RestoreRule { .undo }
     package var id: DelayedEventID
     package var row: DelayedEventRow
@@ -32,7 +31,6 @@ package struct DelayedEventScheduled: FactPayload {
 /// A fact that starts a delay of more than 60 seconds again.
 package struct DelayedEventRestarted: FactPayload {
     package static var kind: UInt8 { 131 }
-    package static var introduced: FeatureLevel { .first }
     package var restoreRule: RestoreRule { .undo }
     package var id: DelayedEventID
     package var time: WallTime
@@ -63,7 +61,6 @@ package struct DelayedEventRestarted: FactPayload {
 /// A fact that deletes a delayed event, because it was sent or cancelled.
 package struct DelayedEventRemoved: FactPayload {
     package static var kind: UInt8 { 132 }
-    package static var introduced: FeatureLevel { .first }
     package var restoreRule: RestoreRule { .keepLatest(.delayedEvent(id.userID, id.number)) }
     package var id: DelayedEventID
 

@@ -16,7 +16,6 @@ package struct ScheduleDelayedEvent: UserCommand {
     }
 
     package static var kind: UInt8 { 130 }
-    package static var introduced: FeatureLevel { .first }
 
     package func encode(into writer: inout ByteWriter) {
         event.encode(into: &writer)
@@ -44,7 +43,7 @@ package struct ScheduleDelayedEvent: UserCommand {
             return .rejected(.senderRestricted)
         }
         var event = event
-        if decider.featureLevel >= .integrations { event.scheduledAt = context.now }
+        event.scheduledAt = context.now
         let plaintext = event.plaintext
         let pending = try decider.rows.delayedEvents(of: userID)
         let bytes = pending.reduce(plaintext.count) { $0 + $1.row.ciphertext.count }

@@ -32,7 +32,6 @@ package struct ClaimKeys: CommandPayload {
     }
 
     package static var kind: UInt8 { 35 }
-    package static var introduced: FeatureLevel { .first }
     package static var version: UInt8 { 3 }
 
     package func encode(into writer: inout ByteWriter) {

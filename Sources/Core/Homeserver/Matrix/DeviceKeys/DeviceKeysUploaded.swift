@@ -6,7 +6,6 @@ import Projections
 /// A fact that records the new keys that a device has uploaded.
 package struct DeviceKeysUploaded: FactPayload {
     package static var kind: UInt8 { 44 }
-    package static var introduced: FeatureLevel { .first }
     package var restoreRule: RestoreRule { .sessions(.voidOneTimeKeys(self)) }
     package var userID: UserID
     package var deviceID: DeviceID

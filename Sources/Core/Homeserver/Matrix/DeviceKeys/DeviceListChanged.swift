@@ -7,7 +7,6 @@ package import Projections
 /// members query the keys again.
 package struct DeviceListChanged: PartitionMessage {
     package static var kind: UInt8 { 66 }
-    package static var introduced: FeatureLevel { .first }
     package var restoreRule: RestoreRule { .undo }
     package var recoveryRule: RecoveryRule { .reconciled }
     package var userID: UserID

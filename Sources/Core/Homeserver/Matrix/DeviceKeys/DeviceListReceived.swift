@@ -8,7 +8,6 @@ package import Projections
 /// detect that clients may already know of keys that the replica lacks.
 package struct DeviceListReceived: FactPayload {
     package static var kind: UInt8 { 215 }
-    package static var introduced: FeatureLevel { .integrations }
     package var restoreRule: RestoreRule { .undo }
     package var userID: UserID
     package var sequence: UInt64

@@ -23,7 +23,6 @@ package struct OneTimeKeysVoided: FactPayload {
     }
 
     package static var kind: UInt8 { 58 }
-    package static var introduced: FeatureLevel { .first }
     package var restoreRule: RestoreRule { .undo }
     package static var version: UInt8 { 2 }
     package var userID: UserID

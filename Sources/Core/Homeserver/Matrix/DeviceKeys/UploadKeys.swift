@@ -39,7 +39,6 @@ package struct UploadKeys: UserCommand {
     }
 
     package static var kind: UInt8 { 34 }
-    package static var introduced: FeatureLevel { .first }
 
     package func encode(into writer: inout ByteWriter) {
         writer.string(userID)

@@ -34,7 +34,6 @@ package struct AddDevice: UserCommand {
     }
 
     package static var kind: UInt8 { 26 }
-    package static var introduced: FeatureLevel { .first }
     package static var version: UInt8 { 2 }
 
     package func encode(into writer: inout ByteWriter) {

@@ -16,7 +16,6 @@ package struct ConfirmRefresh: UserCommand {
     }
 
     package static var kind: UInt8 { 47 }
-    package static var introduced: FeatureLevel { .first }
 
     /// The result is not stored, because the command is idempotent and a rejection here would block
     /// even read requests.

@@ -4,7 +4,6 @@ package import Primitives
 /// A fact that records that a device logged in, or that an existing device got a new token.
 package struct DeviceAdded: FactPayload {
     package static var kind: UInt8 { 33 }
-    package static var introduced: FeatureLevel { .first }
     package var restoreRule: RestoreRule { .sessions(.revokeReplacedToken(self)) }
     package static var version: UInt8 { 3 }
     package var userID: UserID

@@ -5,7 +5,6 @@ import Projections
 /// A fact that records a device's new display name, encrypted.
 package struct DeviceRenamed: FactPayload {
     package static var kind: UInt8 { 34 }
-    package static var introduced: FeatureLevel { .first }
     package var restoreRule: RestoreRule { .undo }
     package var userID: UserID
     package var deviceID: DeviceID

@@ -5,7 +5,6 @@ import Projections
 /// A fact that records that devices logged out, which revokes their tokens.
 package struct DevicesRemoved: FactPayload {
     package static var kind: UInt8 { 35 }
-    package static var introduced: FeatureLevel { .first }
     package var restoreRule: RestoreRule { .sessions(.signOut(self)) }
     package var userID: UserID
     package var deviceIDs: [DeviceID]

@@ -14,7 +14,6 @@ package struct RecordSessionUse: UserCommand {
     }
 
     package static var kind: UInt8 { 168 }
-    package static var introduced: FeatureLevel { .first }
 
     /// The result is not stored, because the command is safe to repeat and a full disk must not log
     /// users out.
@@ -57,7 +56,6 @@ package struct RecordSessionUse: UserCommand {
 /// A fact that records the time at which a login was last used, and its refresh history.
 package struct SessionUsed: FactPayload {
     package static var kind: UInt8 { 168 }
-    package static var introduced: FeatureLevel { .first }
     package var restoreRule: RestoreRule { .undo }
     package var tokenMAC: [UInt8]
     package var usedAt: WallTime

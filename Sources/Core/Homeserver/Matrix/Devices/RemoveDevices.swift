@@ -14,7 +14,6 @@ package struct RemoveDevices: UserCommand {
     }
 
     package static var kind: UInt8 { 28 }
-    package static var introduced: FeatureLevel { .first }
 
     package func encode(into writer: inout ByteWriter) {
         writer.string(userID)

@@ -6,7 +6,6 @@ import Projections
 /// The devices keep their encryption keys for the next login.
 package struct SessionsEnded: FactPayload {
     package static var kind: UInt8 { 226 }
-    package static var introduced: FeatureLevel { .integrations }
     /// The backup lacks the lost logouts too.
     package var restoreRule: RestoreRule { .keepLatest(.sessions(userID)) }
     package var userID: UserID

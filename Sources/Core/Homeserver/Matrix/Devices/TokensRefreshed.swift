@@ -4,7 +4,6 @@ package import Primitives
 /// only the most recent stays valid.
 package struct TokensRefreshed: FactPayload {
     package static var kind: UInt8 { 53 }
-    package static var introduced: FeatureLevel { .first }
     package var restoreRule: RestoreRule { .keepLatest(.refresh(hexadecimal(tokenMAC))) }
     package static var version: UInt8 { 2 }
     package var tokenMAC: [UInt8]

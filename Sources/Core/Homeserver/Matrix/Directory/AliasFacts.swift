@@ -6,7 +6,6 @@ import Projections
 /// confirmed.
 package struct AliasReserved: FactPayload {
     package static var kind: UInt8 { 50 }
-    package static var introduced: FeatureLevel { .first }
     package var restoreRule: RestoreRule { .undo }
     package var alias: RoomAlias
     package var roomID: RoomID
@@ -51,7 +50,6 @@ package struct AliasReserved: FactPayload {
 /// A fact, also sent between partitions, that makes an alias point to a room.
 package struct AliasConfirmed: PartitionMessage {
     package static var kind: UInt8 { 51 }
-    package static var introduced: FeatureLevel { .first }
     package var restoreRule: RestoreRule { .undo }
     package var recoveryRule: RecoveryRule { .lost }
     package var alias: RoomAlias
@@ -108,7 +106,6 @@ package struct AliasConfirmed: PartitionMessage {
 /// A fact that records the removal of an alias.
 package struct AliasRemoved: FactPayload {
     package static var kind: UInt8 { 52 }
-    package static var introduced: FeatureLevel { .first }
     package var restoreRule: RestoreRule { .undo }
     package var alias: RoomAlias
 

@@ -14,7 +14,6 @@ package struct MoveAlias: CommandPayload {
     }
 
     package static var kind: UInt8 { 49 }
-    package static var introduced: FeatureLevel { .first }
 
     package func encode(into writer: inout ByteWriter) {
         writer.string(alias)

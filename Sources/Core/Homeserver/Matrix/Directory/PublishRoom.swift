@@ -14,7 +14,6 @@ package struct PublishRoom: UserCommand {
     }
 
     package static var kind: UInt8 { 3 }
-    package static var introduced: FeatureLevel { .first }
 
     package func encode(into writer: inout ByteWriter) {
         writer.string(roomID)

@@ -7,7 +7,6 @@ package struct RemoveAlias: CommandPayload {
     package init(alias: RoomAlias) { self.alias = alias }
 
     package static var kind: UInt8 { 41 }
-    package static var introduced: FeatureLevel { .first }
 
     package func encode(into writer: inout ByteWriter) {
         writer.string(alias)

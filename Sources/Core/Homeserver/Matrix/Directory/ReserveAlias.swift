@@ -20,7 +20,6 @@ package struct ReserveAlias: CommandPayload {
     }
 
     package static var kind: UInt8 { 40 }
-    package static var introduced: FeatureLevel { .first }
 
     package func encode(into writer: inout ByteWriter) {
         writer.string(alias)

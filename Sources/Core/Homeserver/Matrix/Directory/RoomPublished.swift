@@ -5,7 +5,6 @@ import Projections
 /// A fact that records that a room was added to or removed from the public room directory.
 package struct RoomPublished: FactPayload {
     package static var kind: UInt8 { 3 }
-    package static var introduced: FeatureLevel { .first }
     package var restoreRule: RestoreRule { .undo }
     package var roomID: RoomID
     package var isPublic: Bool

@@ -41,7 +41,6 @@ package struct BackUpKeys: UserCommand {
     }
 
     package static var kind: UInt8 { 43 }
-    package static var introduced: FeatureLevel { .first }
 
     package func encode(into writer: inout ByteWriter) {
         writer.string(userID)
@@ -137,7 +136,6 @@ package struct BackUpKeys: UserCommand {
 /// A fact that records keys added to, replaced in or removed from a key backup.
 package struct KeysBackedUp: FactPayload {
     package static var kind: UInt8 { 55 }
-    package static var introduced: FeatureLevel { .first }
     package var restoreRule: RestoreRule { .undo }
     package var userID: UserID
     package var version: UInt64

@@ -21,7 +21,6 @@ package struct SetKeyBackup: UserCommand {
     }
 
     package static var kind: UInt8 { 42 }
-    package static var introduced: FeatureLevel { .first }
 
     package func encode(into writer: inout ByteWriter) {
         writer.string(userID)
@@ -88,7 +87,6 @@ extension MatrixError {
 /// A fact that records that a key backup was created, updated or deleted.
 package struct KeyBackupSet: FactPayload {
     package static var kind: UInt8 { 54 }
-    package static var introduced: FeatureLevel { .first }
     package var restoreRule: RestoreRule { .undo }
     package var userID: UserID
     package var version: UInt64

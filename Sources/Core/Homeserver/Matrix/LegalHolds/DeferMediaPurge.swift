@@ -12,7 +12,6 @@ package struct DeferMediaPurge: CommandPayload {
     }
 
     package static var kind: UInt8 { 240 }
-    package static var introduced: FeatureLevel { .first }
     package func encode(into writer: inout ByteWriter) { files.encode(into: &writer) }
     package init(from reader: inout ByteReader) throws(DecodeError) {
         files = try MediaRemoved(from: &reader)
@@ -33,7 +32,6 @@ package struct DeferMediaPurge: CommandPayload {
 /// A fact that quarantines files of one user and marks them for removal.
 package struct MediaPurgeDeferred: FactPayload {
     package static var kind: UInt8 { 239 }
-    package static var introduced: FeatureLevel { .first }
     package var restoreRule: RestoreRule { .media(.keepDeferredPurge) }
     /// The removal that a legal hold prevents.
     package var purge: MediaRemoved

@@ -11,7 +11,6 @@ package struct FenceDeletions: CommandPayload {
     package init() {}
 
     package static var kind: UInt8 { 239 }
-    package static var introduced: FeatureLevel { .first }
     package func encode(into writer: inout ByteWriter) {}
     package init(from reader: inout ByteReader) throws(DecodeError) {}
 

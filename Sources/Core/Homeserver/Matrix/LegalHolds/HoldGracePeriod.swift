@@ -15,7 +15,6 @@ package struct SetHoldGrace: CommandPayload {
     package init(roomID: RoomID, starts: Bool) { (self.roomID, self.starts) = (roomID, starts) }
 
     package static var kind: UInt8 { 193 }
-    package static var introduced: FeatureLevel { .integrations }
 
     package func encode(into writer: inout ByteWriter) {
         writer.string(roomID)
@@ -50,7 +49,6 @@ package struct SetHoldGrace: CommandPayload {
 /// A fact that replaces a legal hold with a grace period, or deletes the record of that period.
 package struct HoldGraceSet: FactPayload {
     package static var kind: UInt8 { 193 }
-    package static var introduced: FeatureLevel { .integrations }
     package var restoreRule: RestoreRule { .dropLaterHold(self) }
     package var roomID: RoomID
     /// The end of the period, or nil to delete the record.

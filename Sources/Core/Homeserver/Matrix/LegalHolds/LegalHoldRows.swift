@@ -53,7 +53,6 @@ extension Projector {
 /// redacted under the hold.
 package struct LegalHoldSet: FactPayload {
     package static var kind: UInt8 { 238 }
-    package static var introduced: FeatureLevel { .first }
     package var restoreRule: RestoreRule { .keepHold(self) }
     package var roomID: RoomID
     /// The new hold, or nil to lift the hold.

@@ -16,7 +16,6 @@ package struct RetainHeldFile: CommandPayload {
     }
 
     package static var kind: UInt8 { 241 }
-    package static var introduced: FeatureLevel { .integrations }
 
     package func encode(into writer: inout ByteWriter) {
         writer.string(userID)
@@ -64,7 +63,6 @@ package struct RetainHeldFile: CommandPayload {
 /// removal after the legal holds are lifted.
 package struct HeldFileRetained: FactPayload {
     package static var kind: UInt8 { 241 }
-    package static var introduced: FeatureLevel { .integrations }
     /// The uploader's key stays destroyed, so the restored details would be unreadable.
     package var restoreRule: RestoreRule { .media(.keepDeferredPurge) }
     package var encryptedItems: [[UInt8]] { [sealed] }

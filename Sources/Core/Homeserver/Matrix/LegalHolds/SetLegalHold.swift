@@ -13,7 +13,6 @@ package struct SetLegalHold: CommandPayload {
     }
 
     package static var kind: UInt8 { 238 }
-    package static var introduced: FeatureLevel { .first }
 
     package func encode(into writer: inout ByteWriter) {
         writer.string(roomID)

@@ -6,7 +6,6 @@ import Projections
 /// A fact that reserves a media ID for a later upload.
 package struct MediaAwaited: FactPayload {
     package static var kind: UInt8 { 110 }
-    package static var introduced: FeatureLevel { .first }
     package var restoreRule: RestoreRule { .undo }
     package var userID: UserID
     package var mediaID: String
@@ -59,7 +58,6 @@ package struct MediaAwaited: FactPayload {
 /// A fact that records an uploaded file. Its ciphertext is already durable on a majority of nodes.
 package struct MediaStored: FactPayload {
     package static var kind: UInt8 { 111 }
-    package static var introduced: FeatureLevel { .first }
     package var restoreRule: RestoreRule { .media(.undoUpload(self)) }
     package var userID: UserID
     package var mediaID: String
@@ -120,7 +118,6 @@ package struct MediaStored: FactPayload {
 /// A fact that removes files of one user from every node and every backup.
 package struct MediaRemoved: FactPayload {
     package static var kind: UInt8 { 112 }
-    package static var introduced: FeatureLevel { .first }
     package var restoreRule: RestoreRule { .media(.keepPurge(self)) }
     package var userID: UserID
     package var mediaIDs: [String]
@@ -167,7 +164,6 @@ package struct MediaRemoved: FactPayload {
 /// A fact that quarantines a file or releases it from quarantine.
 package struct MediaQuarantined: FactPayload {
     package static var kind: UInt8 { 113 }
-    package static var introduced: FeatureLevel { .first }
     package var restoreRule: RestoreRule { .keepQuarantine(self) }
     package var mediaID: String
     package var isQuarantined: Bool

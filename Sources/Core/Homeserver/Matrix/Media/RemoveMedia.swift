@@ -18,7 +18,6 @@ package struct RemoveMedia: CommandPayload {
     }
 
     package static var kind: UInt8 { 112 }
-    package static var introduced: FeatureLevel { .first }
 
     package func encode(into writer: inout ByteWriter) {
         writer.string(userID)
@@ -58,7 +57,6 @@ package struct QuarantineMedia: CommandPayload {
     }
 
     package static var kind: UInt8 { 113 }
-    package static var introduced: FeatureLevel { .first }
 
     package func encode(into writer: inout ByteWriter) {
         writer.string(mediaID)

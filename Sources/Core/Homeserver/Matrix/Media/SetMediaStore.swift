@@ -5,7 +5,6 @@ import Projections
 /// A fact that replaces or deletes the row of the media store.
 package struct MediaStoreSet: FactPayload {
     package static var kind: UInt8 { 117 }
-    package static var introduced: FeatureLevel { .integrations }
     /// A restored row has no effect, because it names an earlier timeline.
     package var restoreRule: RestoreRule { .undo }
     package var row: MediaStoreRow?
@@ -33,7 +32,6 @@ package struct MediaStoreSet: FactPayload {
 /// A compare-and-set command for the row of the media store.
 package struct SetMediaStore: CommandPayload {
     package static var kind: UInt8 { 117 }
-    package static var introduced: FeatureLevel { .integrations }
     package var expected: MediaStoreRow?
     package var row: MediaStoreRow?
 

@@ -29,7 +29,6 @@ package struct StoreMedia: UserCommand {
     }
 
     package static var kind: UInt8 { 111 }
-    package static var introduced: FeatureLevel { .first }
 
     package func encode(into writer: inout ByteWriter) {
         writer.string(userID)

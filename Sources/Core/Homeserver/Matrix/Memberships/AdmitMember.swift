@@ -14,7 +14,6 @@ package struct AdmitMember: CommandPayload {
     }
 
     package static var kind: UInt8 { 205 }
-    package static var introduced: FeatureLevel { .integrations }
     package var send: SendEvent
     package var condition: Condition
 

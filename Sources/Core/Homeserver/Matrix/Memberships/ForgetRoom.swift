@@ -11,7 +11,6 @@ package struct ForgetRoom: UserCommand {
     }
 
     package static var kind: UInt8 { 31 }
-    package static var introduced: FeatureLevel { .first }
 
     package func encode(into writer: inout ByteWriter) {
         writer.string(userID)

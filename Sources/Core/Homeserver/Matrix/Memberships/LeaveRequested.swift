@@ -5,7 +5,6 @@ package import Primitives
 /// A message that asks a room to make a deactivated user leave.
 package struct LeaveRequested: PartitionMessage {
     package static var kind: UInt8 { 65 }
-    package static var introduced: FeatureLevel { .first }
     package var restoreRule: RestoreRule { .undo }
     package var recoveryRule: RecoveryRule { .reconciled }
     package var userID: UserID

@@ -41,7 +41,6 @@ package struct LinkedMemberRow: Row {
 /// A fact that stores or deletes the record of a linked member, and sets the room's revision.
 package struct LinkedMemberSet: FactPayload {
     package static var kind: UInt8 { 102 }
-    package static var introduced: FeatureLevel { .integrations }
     package var restoreRule: RestoreRule { .undo }
 
     package var roomID: RoomID

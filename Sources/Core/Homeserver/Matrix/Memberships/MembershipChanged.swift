@@ -5,8 +5,6 @@ import Projections
 /// A message from a room to a member's account that reports a new membership.
 package struct MembershipChanged: PartitionMessage {
     package static var kind: UInt8 { 39 }
-    package static var introduced: FeatureLevel { .first }
-    package var requiredLevel: FeatureLevel { strippedState.map(\.requiredLevel).max() ?? .first }
     package var restoreRule: RestoreRule { .followRoom(self) }
     package var recoveryRule: RecoveryRule { .reconciled }
     package var userID: UserID

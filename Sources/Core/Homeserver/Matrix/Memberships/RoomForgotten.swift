@@ -4,7 +4,6 @@ package import Primitives
 /// A fact that records that a user forgot a room that they are no longer in.
 package struct RoomForgotten: FactPayload {
     package static var kind: UInt8 { 40 }
-    package static var introduced: FeatureLevel { .first }
     package var restoreRule: RestoreRule { .undo }
     package var userID: UserID
     package var roomID: RoomID

@@ -7,7 +7,6 @@ import Projections
 /// redacts their copies of a state event.
 package struct StrippedStateRedacted: PartitionMessage {
     package static var kind: UInt8 { 234 }
-    package static var introduced: FeatureLevel { .first }
     package var restoreRule: RestoreRule { .undo }
     package var recoveryRule: RecoveryRule { .reconciled }
     package var roomID: RoomID

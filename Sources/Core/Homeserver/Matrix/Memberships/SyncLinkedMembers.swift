@@ -31,7 +31,6 @@ package struct SyncLinkedMembers: CommandPayload {
     }
 
     package static var kind: UInt8 { 102 }
-    package static var introduced: FeatureLevel { .integrations }
 
     package func encode(into writer: inout ByteWriter) {
         writer.string(roomID)

@@ -5,7 +5,6 @@ import Projections
 /// A fact that creates, updates or removes a pusher.
 package struct PusherSet: FactPayload {
     package static var kind: UInt8 { 56 }
-    package static var introduced: FeatureLevel { .first }
     package var restoreRule: RestoreRule { .sessions(.keepPusherRemoval(self)) }
     package var userID: UserID
     package var id: PusherID
@@ -63,7 +62,6 @@ package struct PusherSet: FactPayload {
 /// partition's rooms.
 package struct EventsPushed: FactPayload {
     package static var kind: UInt8 { 57 }
-    package static var introduced: FeatureLevel { .first }
     package var restoreRule: RestoreRule { .undo }
     package var userID: UserID
     package var id: PusherID

@@ -21,7 +21,6 @@ package struct SetPusher: UserCommand {
     }
 
     package static var kind: UInt8 { 44 }
-    package static var introduced: FeatureLevel { .first }
 
     package func encode(into writer: inout ByteWriter) {
         writer.string(userID)
@@ -90,7 +89,6 @@ package struct RecordPushProgress: CommandPayload {
     package init(_ pushed: EventsPushed) { self.pushed = pushed }
 
     package static var kind: UInt8 { 45 }
-    package static var introduced: FeatureLevel { .first }
     /// The command is idempotent.
     package static var storesResult: Bool { false }
 

@@ -6,7 +6,6 @@ import Projections
 /// A fact that sets read receipts in one room.
 package struct ReceiptsSet: FactPayload {
     package static var kind: UInt8 { 20 }
-    package static var introduced: FeatureLevel { .first }
     package var restoreRule: RestoreRule { .undo }
     package var roomID: RoomID
     package var receipts: [Receipt]

@@ -26,7 +26,6 @@ package struct CloseReport: CommandPayload {
     }
 
     package static var kind: UInt8 { 5 }
-    package static var introduced: FeatureLevel { .first }
 
     package func encode(into writer: inout ByteWriter) {
         writer.string(roomID)

@@ -39,7 +39,6 @@ package struct ReportContent: UserCommand {
     }
 
     package static var kind: UInt8 { 4 }
-    package static var introduced: FeatureLevel { .first }
 
     package func encode(into writer: inout ByteWriter) {
         writer.string(roomID)

@@ -5,7 +5,6 @@ package import Primitives
 /// reporter's key.
 package struct ContentReported: FactPayload {
     package static var kind: UInt8 { 21 }
-    package static var introduced: FeatureLevel { .first }
     package var restoreRule: RestoreRule { .undo }
     /// The ID of the reported room or user.
     package var roomID: ByteString
@@ -59,7 +58,6 @@ package struct ContentReported: FactPayload {
 /// A fact that records that a report was handled.
 package struct ReportClosed: FactPayload {
     package static var kind: UInt8 { 22 }
-    package static var introduced: FeatureLevel { .first }
     package var restoreRule: RestoreRule { .undo }
     package var roomID: ByteString
     package var eventID: EventID?

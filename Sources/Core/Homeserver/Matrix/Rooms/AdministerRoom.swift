@@ -35,7 +35,6 @@ package struct AdministerRoom: CommandPayload {
     }
 
     package static var kind: UInt8 { 82 }
-    package static var introduced: FeatureLevel { .integrations }
 
     package func encode(into writer: inout ByteWriter) {
         writer.string(roomID)

@@ -17,7 +17,6 @@ package struct CloseRoom: CommandPayload {
     }
 
     package static var kind: UInt8 { 176 }
-    package static var introduced: FeatureLevel { .first }
 
     package func encode(into writer: inout ByteWriter) {
         writer.string(roomID)

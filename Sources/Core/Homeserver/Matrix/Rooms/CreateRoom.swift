@@ -48,7 +48,6 @@ package struct CreateRoom: CommandPayload {
     }
 
     package static var kind: UInt8 { 1 }
-    package static var introduced: FeatureLevel { .first }
 
     package func encode(into writer: inout ByteWriter) {
         creator.encode(into: &writer)

@@ -121,13 +121,11 @@ extension Decider {
         case .failure(let refusal): return .failure(refusal)
         case .success(let sealed): event = sealed
         }
-        if featureLevel >= .integrations {
-            event.arrival = head.clock.arrival(
-                of: event,
-                receivedAt: context.now,
-                logTime: context.logTime
-            )
-        }
+        event.arrival = head.clock.arrival(
+            of: event,
+            receivedAt: context.now,
+            logTime: context.logTime
+        )
         head.advance(event, at: context.nextIndex)
         var inFlight = InFlightEvent(event, in: head.roomID, at: context.nextIndex)
         inFlight.annotation = Annotation(

@@ -5,8 +5,6 @@ import Projections
 /// A fact that appends an event to a room's timeline.
 package struct EventAppended: FactPayload {
     package static var kind: UInt8 { 2 }
-    package static var introduced: FeatureLevel { .first }
-    package var requiredLevel: FeatureLevel { event.requiredLevel }
     package var restoreRule: RestoreRule { .keepModeration(self) }
     package var roomID: RoomID
     package var event: StoredEvent

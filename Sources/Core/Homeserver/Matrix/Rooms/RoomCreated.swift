@@ -5,7 +5,6 @@ package import Primitives
 /// event.
 package struct RoomCreated: FactPayload {
     package static var kind: UInt8 { 1 }
-    package static var introduced: FeatureLevel { .first }
     package var restoreRule: RestoreRule { .undoRoom(self) }
     package var roomID: RoomID
     package var version: String

@@ -5,7 +5,6 @@ package import Primitives
 /// - SeeAlso: Matrix Application Service API, "Timestamp massaging".
 package struct SendBackdatedEvent: CommandPayload {
     package static var kind: UInt8 { 173 }
-    package static var introduced: FeatureLevel { .integrations }
     package var send: SendEvent
     package var timestamp: WallTime
 

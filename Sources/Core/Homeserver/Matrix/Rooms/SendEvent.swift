@@ -42,7 +42,6 @@ package struct SendEvent: CommandPayload {
     }
 
     package static var kind: UInt8 { 2 }
-    package static var introduced: FeatureLevel { .first }
 
     package func encode(into writer: inout ByteWriter) {
         writer.string(roomID)

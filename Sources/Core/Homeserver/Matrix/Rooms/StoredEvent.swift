@@ -104,7 +104,6 @@ package struct StoredEvent: Hashable, Sendable {
 
     /// The versions of the encoding without and with an arrival.
     static var versions: ClosedRange<UInt8> { 2...3 }
-    var requiredLevel: FeatureLevel { arrival == nil ? .first : .integrations }
 
     package func encode(into writer: inout ByteWriter) {
         writer.u8(arrival == nil ? Self.versions.lowerBound : Self.versions.upperBound)

@@ -16,7 +16,6 @@ package struct AcknowledgeToDevice: UserCommand {
     }
 
     package static var kind: UInt8 { 37 }
-    package static var introduced: FeatureLevel { .first }
     package static var storesResult: Bool { false }
 
     package func encode(into writer: inout ByteWriter) {
@@ -53,7 +52,6 @@ package struct AcknowledgeToDevice: UserCommand {
 /// A fact that removes to-device messages that their devices have received.
 package struct ToDeviceAcknowledged: FactPayload {
     package static var kind: UInt8 { 47 }
-    package static var introduced: FeatureLevel { .first }
     package var restoreRule: RestoreRule { .undo }
     package var userID: UserID
     package var positions: [ToDevicePosition]

@@ -24,7 +24,6 @@ package struct QueueToDevice: CommandPayload {
     }
 
     package static var kind: UInt8 { 208 }
-    package static var introduced: FeatureLevel { .integrations }
 
     package func encode(into writer: inout ByteWriter) {
         send.encode(into: &writer)

@@ -48,7 +48,6 @@ package struct SendToDevice: CommandPayload {
     }
 
     package static var kind: UInt8 { 36 }
-    package static var introduced: FeatureLevel { .first }
 
     package func encode(into writer: inout ByteWriter) {
         writer.string(sender)

@@ -5,7 +5,6 @@ import Projections
 /// A message that carries to-device messages from the sender's partition to the recipient's.
 package struct ToDeviceForwarded: PartitionMessage {
     package static var kind: UInt8 { 208 }
-    package static var introduced: FeatureLevel { .integrations }
     package var restoreRule: RestoreRule { .undo }
     package var recoveryRule: RecoveryRule { .lost }
     /// The messages. Each content is encrypted with the recipient's key, as in an inbox, so an

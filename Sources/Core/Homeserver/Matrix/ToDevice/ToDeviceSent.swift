@@ -47,7 +47,6 @@ package struct ToDeviceSent: FactPayload {
     }
 
     package static var kind: UInt8 { 46 }
-    package static var introduced: FeatureLevel { .first }
     package var restoreRule: RestoreRule { .undo }
     package var userID: UserID
     package var sender: UserID

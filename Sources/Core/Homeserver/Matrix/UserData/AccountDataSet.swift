@@ -5,7 +5,6 @@ import Projections
 /// A fact that sets one encrypted item of account data. `roomID` is nil for global items.
 package struct AccountDataSet: FactPayload {
     package static var kind: UInt8 { 37 }
-    package static var introduced: FeatureLevel { .first }
     package var restoreRule: RestoreRule { .undo }
     package var userID: UserID
     package var roomID: RoomID?

@@ -4,7 +4,6 @@ package import Primitives
 /// A fact that stores an encrypted sync filter.
 package struct FilterStored: FactPayload {
     package static var kind: UInt8 { 38 }
-    package static var introduced: FeatureLevel { .first }
     package var restoreRule: RestoreRule { .undo }
     package var userID: UserID
     package var filterID: String

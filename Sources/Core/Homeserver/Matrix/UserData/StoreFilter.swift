@@ -15,7 +15,6 @@ package struct StoreFilter: UserCommand {
     }
 
     package static var kind: UInt8 { 30 }
-    package static var introduced: FeatureLevel { .first }
 
     package func encode(into writer: inout ByteWriter) {
         writer.string(userID)
