@@ -125,7 +125,6 @@ package struct AgentGrantStore: Sendable {
 
     /// Ends a grant. Throws an error with status 404 if the grant does not exist.
     package func revokeAgentGrant(_ id: AgentGrantID, of userID: UserID) async throws {
-        try integrations.requireIntegrations()
         let command = RevokeAgentGrant(userID: userID, id: id)
         _ = try await commands.perform(
             .revokeAgentGrant(command),

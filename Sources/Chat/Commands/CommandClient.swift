@@ -100,8 +100,7 @@ package final class CommandClient: Sendable {
         } catch {
             // An administrator must be able to sign in to free disk space.
             guard error == .storageFull, let user = command.action.signingInUser,
-                mayUseReserve(user), let level = try? reading.localIntegrations().featureLevel(),
-                level >= UsingReserve.introduced
+                mayUseReserve(user)
             else { throw error }
             command.action = .usingReserve(UsingReserve(command.action))
             return try await commit(command, in: partition)

@@ -22,7 +22,7 @@ package struct AuditExpiry: Sendable {
     }
 
     /// Destroys monthly keys, after preserving the held entries that need them. While a room is
-    /// held, the keys remain until the upgrade is finalized and expiry is not paused.
+    /// held, the keys remain for as long as expiry is paused.
     package func destroyMonthKeys(_ expired: [UInt64]) async throws {
         try await LegalHolds(commands).destroyKeys(expired) { holds in
             guard !holds.holds.isEmpty else { return true }
@@ -78,10 +78,9 @@ package struct AuditExpiry: Sendable {
         return isSubmitted
     }
 
-    /// A restore pauses expiry, and can return to the first feature level.
+    /// A restore pauses expiry.
     private func isEnabled() async throws -> Bool {
-        guard try await !commands.reading.latestRetention().isPaused else { return false }
-        return try await commands.reading.latestIntegrations().featureLevel() >= .integrations
+        try await !commands.reading.latestRetention().isPaused
     }
 
     /// Returns the keys of an entry that remain if the `expired` keys are destroyed.

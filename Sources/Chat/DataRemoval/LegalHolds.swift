@@ -49,14 +49,11 @@ package struct LegalHolds: Sendable {
     /// Lifts the legal hold on a room.
     ///
     /// - Parameter withGrace: Whether to keep the originals of redacted events for the grace period.
-    ///   It has no effect until the upgrade to feature level 2 is finalized.
     package func liftLegalHold(on roomID: RoomID, withGrace: Bool) async throws {
-        var action = Command.Action.setLegalHold(SetLegalHold(roomID: roomID, isHeld: false))
-        if withGrace,
-            try await commands.reading.latestIntegrations().featureLevel() >= .integrations
-        {
-            action = .setHoldGrace(SetHoldGrace(roomID: roomID, starts: true))
-        }
+        let action: Command.Action =
+            withGrace
+            ? .setHoldGrace(SetHoldGrace(roomID: roomID, starts: true))
+            : .setLegalHold(SetLegalHold(roomID: roomID, isHeld: false))
         _ = try await commands.perform(action, in: commands.node.map.partition(of: roomID))
     }
 

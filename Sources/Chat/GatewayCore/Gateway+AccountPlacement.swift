@@ -11,8 +11,7 @@ extension Gateway {
     /// Call this before every creation, and before minting the account's first token.
     ///
     /// The first binding of a name is final, even if no account follows it. The account belongs to
-    /// the home region if `region` has no partitions of its own, or if the upgrade to feature level
-    /// 2 is not finalized.
+    /// the home region if `region` has no partitions of its own.
     ///
     /// - Parameter region: The region of the account. The default is the region of this node.
     package func placeAccount(
@@ -28,8 +27,7 @@ extension Gateway {
             _ = try await reading.latest(in: .control)
             let topology = node.topology()
             let wanted = region ?? topology.region(of: node.number())
-            guard let home = topology.accountPartition(for: user, in: wanted, map: node.map),
-                try reading.localIntegrations().featureLevel() >= AssignAccountHome.introduced
+            guard let home = topology.accountPartition(for: user, in: wanted, map: node.map)
             else { return hashed }
             // A creation that is certain to fail must not bind the name.
             try await checkNotReserved(user)

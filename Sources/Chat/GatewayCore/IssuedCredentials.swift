@@ -35,19 +35,9 @@ package struct IssuedCredentials: Sendable {
         self.commands = commands
     }
 
-    /// Returns whether the feature level allows the hashes to be stored. They are required from
-    /// then on.
-    package func recordsCredentials() async throws -> Bool {
-        if try commands.reading.localIntegrations().featureLevel() >= .integrations { return true }
-        return try await commands.reading.latestIntegrations().featureLevel() >= .integrations
-    }
-
     /// Stores the hash of a credential. Call this before sending the credential to its holder.
     package func recordIssue(of hash: CredentialHash, until end: WallTime) async throws {
-        guard try await recordsCredentials(), try !contains(hash, in: commands.reading.localView())
-        else {
-            return
-        }
+        guard try !contains(hash, in: commands.reading.localView()) else { return }
         let name = ExpiringName(hash.bytes, until: end)
         let command = RecordCredential(hash.kind, of: hash.userID, hash: name)
         let partition = commands.node.partition(of: hash.userID)
@@ -69,7 +59,6 @@ package struct IssuedCredentials: Sendable {
             try hashes.contains { try contains($0, in: view) }
         }
         if try isStored(in: commands.reading.localView()) { return true }
-        guard try await recordsCredentials() else { return true }
         // Another node may have just issued the credential.
         return try isStored(in: await commands.reading.latest(hashes.map(\.userID)))
     }

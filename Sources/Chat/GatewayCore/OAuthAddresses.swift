@@ -34,15 +34,11 @@ extension GatewaySettings {
 }
 
 extension Gateway {
-    /// Whether links may use short paths such as `/account`, which release 0.9.0 does not serve.
-    package var hasShortPaths: Bool {
-        ((try? reading.localIntegrations().featureLevel()) ?? .first) >= .integrations
-    }
 
     /// Returns the URL of a page below `APIPrefixes.pages`, or nil if the login pages are disabled.
     package func pageURL(_ page: String) -> String? {
-        guard let oauth = settings.oauth, let base = settings.publicBaseURL else { return nil }
-        return (hasShortPaths ? base + "/" : oauth.issuer) + page
+        guard settings.oauth != nil, let base = settings.publicBaseURL else { return nil }
+        return base + "/" + page
     }
 }
 

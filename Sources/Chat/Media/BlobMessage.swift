@@ -24,8 +24,7 @@ package struct BlobMessage: PeerPayload {
         /// The sender has abandoned the file that it offered, and nothing will ever refer to it.
         case abandoned
 
-        /// The sender has yet to download the requested file from a backup. Release 0.9.0 reads this
-        /// as a failed transfer.
+        /// The sender has yet to download the requested file from a backup.
         static let inBackup = Content.chunk(offset: 0, total: 0, bytes: [])
         /// A request to download the file from the backup now, and to send its first chunk.
         static let backupRequest = Content.chunkRequest(offset: 0, count: 0)

@@ -1,7 +1,7 @@
 import ChangeFeeds
 package import Homeserver
 package import MatrixModel
-package import Primitives
+import Primitives
 import Projections
 
 /// A view of the integrations and of the cluster state on which they depend.
@@ -24,10 +24,6 @@ package struct IntegrationView: Sendable {
     /// Returns a value that changes whenever all agents are stopped, and that a resume keeps.
     package func lastAgentStop() throws(MatrixError) -> [UInt8] {
         try view.mappingErrors { try view.reader(.control).lastAgentStop() }
-    }
-
-    package func featureLevel() throws(MatrixError) -> FeatureLevel {
-        try view.mappingErrors { try view.reader(.control).featureLevel() }
     }
 
     /// The position after the last event that this node has applied, for each data partition.

@@ -61,9 +61,9 @@ package struct AlertLedger: AlertFormat {
         }
     }
 
-    package func encode(into writer: inout ByteWriter, version: UInt8) {
+    package func encode(into writer: inout ByteWriter) {
         writer.varint(byID.count)
-        for record in records { record.encode(into: &writer, version: version) }
+        for record in records { record.encode(into: &writer) }
     }
 
     package init(from reader: inout ByteReader, version: UInt8) throws(DecodeError) {

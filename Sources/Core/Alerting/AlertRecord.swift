@@ -90,14 +90,14 @@ package struct AlertRecord: Hashable, Sendable {
         delivered.merge(other.delivered) { max($0, $1) }
     }
 
-    func encode(into writer: inout ByteWriter, version: UInt8) {
+    func encode(into writer: inout ByteWriter) {
         key.encode(into: &writer)
         writer.varint(id.startedAt)
         writer.bool(isCritical)
         writer.string(evidence)
         writer.varint(updatedAt)
         writer.varint(resolvedAt ?? .zero)
-        for channel in AlertChannel.all(inVersion: version) {
+        for channel in AlertChannel.allCases {
             writer.u8(delivered[channel]?.rawValue ?? 0)
         }
     }
@@ -118,7 +118,7 @@ package struct AlertRecord: Hashable, Sendable {
             delivered[channel] = AlertStage(rawValue: raw)
             guard raw == 0 || delivered[channel] != nil else { throw .unknownKind(UInt64(raw)) }
         }
-        // An alert that ended before the upgrade was finalized needs no email.
+        // An alert that ended before the email channel existed needs no email.
         if version == 1, resolvedAt != nil { delivered[.email] = .resolved }
     }
 }

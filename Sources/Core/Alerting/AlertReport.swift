@@ -33,11 +33,11 @@ package struct AlertReport: AlertFormat {
         self.ledger = ledger
     }
 
-    package func encode(into writer: inout ByteWriter, version: UInt8) {
+    package func encode(into writer: inout ByteWriter) {
         writer.u8(readiness.rawValue)
         writer.u32(notifier?.raw ?? 0)
-        for channel in AlertChannel.all(inVersion: version) { writer.optional(errors[channel]) }
-        ledger.encode(into: &writer, version: version)
+        for channel in AlertChannel.allCases { writer.optional(errors[channel]) }
+        ledger.encode(into: &writer)
     }
 
     package init(from reader: inout ByteReader, version: UInt8) throws(DecodeError) {

@@ -4,7 +4,6 @@ package import Primitives
 /// The state of a node that heartbeats do not carry. Each node sends it to all peers every two seconds.
 package struct NodeReport: PeerPayload {
     package static var kind: UInt8 { 29 }
-    package var requiredLevel: FeatureLevel { resources == nil ? .first : .integrations }
     package var lane: PeerLane { .requests }
     /// A report is stored under the ID of the node that sent it.
     package func mayComeFrom(_ node: NodeID) -> Bool { true }
@@ -31,8 +30,8 @@ package struct NodeReport: PeerPayload {
     /// The requests that the sender has served in the current bucket of the usage history.
     package var usage = NodeUsage(bucket: 0)
     /// The sender's feature levels and its part in an upgrade.
-    package var upgrade = UpgradeReport(levels: .first ... .first, recordedLevel: .first)
-    /// The sender's resource usage. Release 0.9.0 cannot read it, so level 1 does not send it.
+    package var upgrade = UpgradeReport(levels: .lowest ... .lowest, recordedLevel: .lowest)
+    /// The sender's resource usage.
     package var resources: NodeResources?
 
     package init(version: String, startedAt: WallTime, sentAt: WallTime) {

@@ -20,7 +20,6 @@ struct SharedRoomState: Sendable {
 
     /// Sends a user's shared room state again from the server's account.
     func preserve(sentBy user: UserID) async throws {
-        guard try await gateway.commands.canAdministerRooms() else { return }
         let (ids, view) = try await gateway.reading.roomsEverEntered(by: user)
         var budget = Self.copiedBytesMax
         for roomID in ids {

@@ -62,6 +62,14 @@ package struct AdminDispatcher: Sendable {
         // run because the node has started.
         let ready = commands.withLock { $0 }
         let permit = try permit(request, rule, ready)
+        guard rule.introduced <= ready?.node.featureLevel ?? BuildInfo.release.levels.lowerBound
+        else {
+            throw AdminFailure(
+                .clusterUpgrade,
+                "This command needs feature level \(rule.introduced). Upgrade all nodes, and then "
+                    + "run `warbler cluster finalize`."
+            )
+        }
         if [.write, .atomicWrite].contains(rule.audit),
             ready?.gateway.importGate.isImporting == true
         {

@@ -26,6 +26,7 @@ package struct OfflineCommand {
     ///
     /// - Throws: `StartFailure` if the data directory cannot be opened.
     package func run(_ configuration: Configuration, _ mode: StoreMode) throws -> Bool {
+        guard name != MigrationRequest.command else { return try migrate(configuration) }
         let directory = configuration.data.directory
         // Check first, because opening the stores would create them.
         guard NodeFiles.hasLog(directory) || RecoveredDirectory.isPending(in: directory) else {
@@ -69,6 +70,21 @@ package struct OfflineCommand {
             print(AdminReply.result(JSONValue(encoding: result)).line)
             return true
         } catch let failure as AdminFailure {
+            print(AdminReply.failure(failure).line)
+            return false
+        }
+    }
+
+    private func migrate(_ configuration: Configuration) throws -> Bool {
+        do {
+            let response = try DirectoryMigration(configuration).run(arguments.decode()) {
+                writeError("Converting \($0).")
+            }
+            print(AdminReply.result(JSONValue(encoding: response)).line)
+            return true
+        } catch {
+            let cause = StartFailure(error)
+            let failure = error as? AdminFailure ?? AdminFailure(cause.code, cause.message)
             print(AdminReply.failure(failure).line)
             return false
         }

@@ -221,7 +221,7 @@ package struct BackupTarget: Sendable {
         package var name: String { BackupTarget.object(kind, number, term: term) }
 
         /// The second copy, which only a key object has. Its name is that of an abandoned object of
-        /// the previous era, so release 0.9.0 deletes it and no destroyed key outlasts a rollback.
+        /// the previous era.
         var secondCopy: ObjectFile? {
             let era = BackupManifest.firstTerm(of: 1)
             return kind == .keys && term >= era

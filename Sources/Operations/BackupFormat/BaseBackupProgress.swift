@@ -81,7 +81,7 @@ package struct BaseBackupProgress: Hashable, Sendable {
         try reader.expectEnd()
     }
 
-    /// Returns whether the target still has all objects. Release 0.9.0 deletes them.
+    /// Returns whether the target still has all objects.
     package func isStored(in target: BackupTarget) throws -> Bool {
         let chain = uploaded.chain
         guard chain.count > 0 else { return true }

@@ -165,16 +165,6 @@ package struct RestoreOptions: ParsableArguments, Sendable {
         }
     }
 
-    /// Returns a warning if the restored data has a level that lacks the soft logout.
-    package func deviceWarning(at level: FeatureLevel) -> String? {
-        guard !keepSessions, level < SessionsEnded.introduced else { return nil }
-        return """
-            Warning: at feature level \(level), the sign-out removes all devices, so clients delete \
-            their encryption keys. App passwords stay valid. If the backup has missed no revocation, \
-            restore with --keep-sessions instead, before you admit clients or resume the backups.
-            """
-    }
-
     /// Creates options for the argument parser to fill. Other code calls `parse`.
     package init() {}
 

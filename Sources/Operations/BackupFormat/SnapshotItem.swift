@@ -29,7 +29,7 @@ package struct SnapshotManifest: Hashable, Sendable {
     package var wrapEpoch: UInt32
 
     package init(
-        level: FeatureLevel = .first,
+        level: FeatureLevel = .lowest,
         serverName: String,
         partitions: UInt16,
         mode: String,

@@ -10,7 +10,7 @@ package struct SnapshotReader: ~Copyable, RestoreSource {
     package init(_ path: String, with credentials: ArchiveCredentials) throws {
         var opened = try ArchiveReader(path, with: credentials)
         let first = try opened.next() ?? []
-        try ArchiveError.checkSupported(SnapshotItem.level(ofManifest: first) ?? .first)
+        try ArchiveError.checkSupported(SnapshotItem.level(ofManifest: first) ?? .lowest)
         guard case .manifest(let manifest)? = try? SnapshotItem(first) else {
             throw ArchiveError.corrupt("the snapshot has no valid manifest")
         }

@@ -24,8 +24,6 @@ package struct DoctorSnapshot: Sendable {
     /// The reasons why the node does not serve all requests, as sentences.
     package var nodeProblems: Collected<[String]>
     package var process: Collected<Process>
-    /// Whether the next start converts the databases to the authenticated file format.
-    package var awaitsConversion: Collected<Bool>
     /// The validity period of the certificate that the node has loaded, if there is one.
     package var servedCertificate: Validity?
     package var accounts: Collected<Accounts>
@@ -97,7 +95,6 @@ package struct DoctorSnapshot: Sendable {
     package struct Cluster: Sendable {
         package var ownName: String?
         package var nodeCount = 0
-        package var featureLevel = FeatureLevel.first
         package var downNodes: [String] = []
         /// The difference between the clock of each running node and the median of the clocks.
         package var clockOffsets: [(node: String, milliseconds: Int64?)] = []

@@ -139,7 +139,7 @@ extension Simulation {
                 returnsRoomID: false
             )
             let backdated = SendBackdatedEvent(event, at: .zero)
-            let isBackdated = now % 7 == 0 && node.featureLevel >= SendBackdatedEvent.introduced
+            let isBackdated = now % 7 == 0
             submit(
                 isBackdated ? .sendBackdatedEvent(backdated) : .sendEvent(event),
                 to: map.partition(of: room)

@@ -23,7 +23,7 @@ struct GroupWorkload {
 }
 
 /// The workload of groups, room administration, email and policies. Its commands are not
-/// retried, and they begin before the feature level permits them.
+/// retried, and they begin before the upgrade from the previous release is finalized.
 extension Simulation {
     /// Lets any node make a change and run the membership job, as a deposed leader would.
     func runGroups() throws {

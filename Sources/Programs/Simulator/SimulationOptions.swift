@@ -53,7 +53,7 @@ package struct SimulationOptions: Sendable {
     /// Whether groups drive the members of some rooms.
     package var managesGroups = false
     /// The level at the bootstrap. A run with groups raises it while their commands arrive.
-    var initialLevel: FeatureLevel { managesGroups ? .first : .latest }
+    var initialLevel: FeatureLevel { managesGroups ? .lowest : .latest }
     /// Whether nodes become slow for a long time, and the progress of the others is checked.
     private(set) var hasSlowNodes = false
 

@@ -57,7 +57,8 @@ struct Warbler: ParsableCommand {
             IntegrationCommands.self, AgentCommands.self,
             BackupCommands.self, SnapshotCommands.self, ImportCommands.self, ExportCommand.self,
             KeysCommands.self,
-            LogCommands.self, RebuildCommand.self, ExplainCommand.self, ConfigCommands.self,
+            LogCommands.self, RebuildCommand.self, MigrateCommand.self, ExplainCommand.self,
+            ConfigCommands.self,
             GuideCommand.self,
         ]
     )

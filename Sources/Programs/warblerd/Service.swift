@@ -328,7 +328,7 @@ final class Service: Sendable {
             logger,
             services: PeerCatalogue.services
         )
-        let reports = try NodeReports(cluster, files.keyRings, configuration, logger)
+        let reports = try NodeReports(cluster, configuration, logger)
         let admission = NodeAdmission(cluster, SplitBrainMonitor(), configuration)
         let conflicts = SeedConflictMonitor(admission, health, logger)?.start() ?? []
         jobs.start(conflicts)

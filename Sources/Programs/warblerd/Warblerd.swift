@@ -151,8 +151,8 @@ struct Warblerd: ParsableCommand {
         help: ArgumentHelp(
             "Run one administration command on the data directory of a stopped node and exit. "
                 + "The warbler CLI uses this option internally for log.verify, log.inspect, "
-                + "log.accept-loss, rebuild and ldap.check. Use the CLI instead, for example "
-                + "`warbler log verify --config FILE`.",
+                + "log.accept-loss, rebuild, migrate and ldap.check. Use the CLI instead, for "
+                + "example `warbler log verify --config FILE`.",
             valueName: "command"
         )
     )

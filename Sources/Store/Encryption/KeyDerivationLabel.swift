@@ -130,8 +130,6 @@ package enum KeyDerivationLabel: String, CaseIterable, Sendable {
     case cliUserCodeNetwork = "warbler/cli-user-code-network/1"
     /// The MAC prefix that binds a user code to the minute of its creation.
     case cliUserCodeTime = "warbler/cli-user-code-time/1"
-    /// The MAC prefix for the confirmation code that the user types into the terminal.
-    case cliConfirmationCode = "warbler/cli-confirmation-code/1"
 
     /// The label in ASCII, without a terminator.
     package var bytes: [UInt8] { Array(rawValue.utf8) }

@@ -13,15 +13,12 @@ package enum KeyKind: UInt8, Sendable, CaseIterable {
 
 /// The files that a node accepts only if they are authentic. The raw values are stored on disk.
 package enum AuthenticatedFiles: UInt8, Sendable {
-    /// No files, because feature level 1 has no authenticated formats.
+    /// No files. A directory with such a key ring is migrated before it is opened.
     case nothing = 0
-    /// All files except those of the databases, which the next start converts.
+    /// All files except those of the databases, whose conversion is unfinished.
     case smallFiles = 1
     case all = 2
 
-    package init(ofNewDirectoryAt level: FeatureLevel) {
-        self = level >= .integrations ? .all : .nothing
-    }
 }
 
 /// One key in a node's key ring.

@@ -165,7 +165,7 @@ package final class DirectorySeal: Sendable {
 
     /// Stores the seal and keeps it up to date from now on. Call this before `ring`, which requires
     /// the seal, is written.
-    func activate(for ring: KeyRing) throws {
+    package func activate(for ring: KeyRing) throws {
         let caches = Cache.allCases.map { ($0, read(cache: $0)) }
         try state.withLock { state in
             state.authenticator = FileAuthenticator(ring)

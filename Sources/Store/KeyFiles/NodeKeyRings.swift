@@ -1,6 +1,6 @@
 package import Encryption
 internal import Platform
-package import Primitives
+internal import Primitives
 internal import Synchronization
 
 /// The two key rings of a data directory and its seal, with the operations that involve all three.
@@ -13,13 +13,12 @@ package final class NodeKeyRings: Sendable {
 
     /// Opens the key rings of a locked data directory, and completes a rotation to `root`.
     ///
-    /// - Parameter level: The feature level of a directory without data, in which missing key rings
-    ///   are created. Pass nil for any other directory.
-    package init(in directory: String, root: SecretKey, creatingAt level: FeatureLevel?) throws {
-        let ring = try Self.nodeRing(in: directory, root: root, creatingAt: level)
-        seal = try DirectorySeal(in: directory, ring: ring, isNew: level != nil)
+    /// - Parameter isNew: Whether the directory has no data, so that missing key rings are created.
+    package init(in directory: String, root: SecretKey, isNew: Bool) throws {
+        let ring = try Self.nodeRing(in: directory, root: root, isNew: isNew)
+        seal = try DirectorySeal(in: directory, ring: ring, isNew: isNew)
         let clusterFile = ClusterKeyRingFile(directory: directory + "/keys")
-        if level != nil, !clusterFile.exists {
+        if isNew, !clusterFile.exists {
             try seal.setGeneration(0, of: .cluster)
             _ = try clusterFile.create(root: root, milliseconds: WallTime.now.milliseconds)
         }
@@ -28,46 +27,32 @@ package final class NodeKeyRings: Sendable {
         try completeRootRotation { root }
     }
 
-    /// Loads the node key ring, or creates it if it is missing and `level` is not nil.
+    /// Loads the node key ring, or creates it if it is missing from a new directory.
     package static func nodeRing(
         in directory: String,
         root: SecretKey,
-        creatingAt level: FeatureLevel?
+        isNew: Bool
     ) throws -> KeyRing {
         let file = KeyRingFile(directory: directory + "/keys")
-        guard let level, !file.exists else { return try file.load(root: root).ring }
+        guard isNew, !file.exists else { return try file.load(root: root).ring }
         let now = WallTime.now.milliseconds
         var ring = KeyRing.create(root: root, milliseconds: now, random: Entropy.bytes)
-        ring.authenticatedFiles = AuthenticatedFiles(ofNewDirectoryAt: level)
+        ring.authenticatedFiles = .all
         return try file.create(ring)
     }
 
-    /// Adapts the key ring of a node without data to the feature level of the cluster that has
-    /// admitted it, and returns the seal of its directory.
-    package static func prepareToJoin(
-        at level: FeatureLevel,
-        in directory: String,
-        root: SecretKey
-    ) throws -> DirectorySeal {
+    /// Prepares the key ring of a node without data that a cluster has admitted, and returns the seal
+    /// of its directory.
+    package static func prepareToJoin(in directory: String, root: SecretKey) throws -> DirectorySeal
+    {
         let ring = try KeyRingFile(directory: directory + "/keys")
             .change(root: root, inBoth: true) {
-                $0.authenticating(AuthenticatedFiles(ofNewDirectoryAt: level))
+                $0.authenticating(.all)
             }
         let seal = try DirectorySeal(in: directory, ring: ring, isNew: true)
         try seal.setGeneration(0, of: .cluster)
         return seal
     }
-
-    /// Starts to require the seal, if the directory's feature level allows it. The previous release
-    /// cannot read the key ring afterwards.
-    package func requireSeal(at level: FeatureLevel) throws {
-        guard level >= .integrations, node.ring.authenticatedFiles == .nothing else { return }
-        try seal.activate(for: node.ring.authenticating(.smallFiles))
-        _ = try node.change { $0.authenticating(.smallFiles) }
-    }
-
-    /// Whether the databases must be converted to authenticated files before they are next opened.
-    package var awaitsConversion: Bool { node.ring.authenticatedFiles == .smallFiles }
 
     // MARK: Root key rotation
 

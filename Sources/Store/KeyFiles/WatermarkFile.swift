@@ -62,7 +62,7 @@ package struct WatermarkFile: ~Copyable, Sendable {
         return Opened(found: found, isNew: contents == nil, slotSize: requiredSlotSize)
     }
 
-    /// Encodes a slot. The MAC is always written, because the previous release ignores it.
+    /// Encodes a slot with its MAC.
     private static func encode(
         _ watermark: DurabilityWatermark,
         _ authenticator: FileAuthenticator

@@ -32,7 +32,7 @@ package struct RaftSnapshot: Versioned {
 
     package var index: LogIndex { tail.index }
 
-    package var requiredLevel: FeatureLevel { max(layout.level, partition.raftSnapshotLevel) }
+    package var requiredLevel: FeatureLevel { layout.level }
 
     /// Throws unless a node whose rows have the layout `own` can load this snapshot.
     package func checkLayout(against own: RowLayout) throws(UnsupportedFormat) {
@@ -82,8 +82,4 @@ extension PartitionID {
     /// Whether the partition takes Raft snapshots. The key partition truncates its log without them.
     package var hasRaftSnapshots: Bool { self != .keys }
 
-    /// The feature level from which the partition takes Raft snapshots.
-    package var raftSnapshotLevel: FeatureLevel {
-        self == .control || self == .audit ? .integrations : .first
-    }
 }

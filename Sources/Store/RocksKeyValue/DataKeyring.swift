@@ -18,8 +18,7 @@ package final class DataKeyring: @unchecked Sendable {
     ///   cannot be opened.
     /// - Parameter keys: A 32-byte key for each epoch.
     /// - Parameter current: The epoch with which new files are written.
-    /// - Parameter authenticates: Whether the files have the authenticated format, which needs
-    ///   feature level 2. A file in the other format is refused.
+    /// - Parameter authenticates: Whether the files have the authenticated format. A file in the other format is refused.
     package init(
         storeID: [UInt8],
         keys: [UInt32: [UInt8]],

@@ -90,9 +90,8 @@ extension ErrorCatalogue {
             """,
             """
             Check the installed release with `warblerd --version`. Install the release that the \
-            other nodes run, or that last ran on this data directory, and start the node. After \
-            finalization, only a restore from a backup can return to an earlier release. See \
-            `warbler guide Upgrade#go-back-after-finalization`.
+            other nodes run, or that last ran on this data directory, and start the node. If \
+            the message asks for a migration, run `warbler migrate`. See `warbler guide Upgrade`.
             """
         ),
         Entry(

@@ -33,10 +33,7 @@ extension Call {
         // The size decides, because members can redact the event that contains `is_direct`.
         let members = try room.currentMembers()
         guard members.count <= 2 else { return nil }
-        if let invitee, members.count < 2 || members.contains(invitee) {
-            let level = try gateway.reading.localIntegrations().featureLevel()
-            return level >= AdmitMember.introduced ? .directChat : nil
-        }
+        if let invitee, members.count < 2 || members.contains(invitee) { return .directChat }
         try require(\.createRooms, to: "open a direct chat to more users")
         return nil
     }

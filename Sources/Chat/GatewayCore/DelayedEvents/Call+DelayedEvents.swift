@@ -64,10 +64,8 @@ extension Call {
             .text(tokenKey: gateway.node.tokenKey)
     }
 
-    /// Returns the caller's session as the parent of delay IDs, and stores its hash once. Returns
-    /// nil at feature level 1.
-    private func recordedParent() async throws -> DelayID.Parent? {
-        guard try await IssuedCredentials(gateway.commands).recordsCredentials() else { return nil }
+    /// Returns the caller's session as the parent of delay IDs, and stores its hash once.
+    private func recordedParent() async throws -> DelayID.Parent {
         guard let mac = authenticated?.mac, let source = mac.source else {
             throw MatrixError.unknownToken()
         }
@@ -128,10 +126,7 @@ extension Call {
     }
 
     private func checkRoomAccepts(_ id: DelayedEventID) async throws {
-        guard
-            try gateway.reading.localIntegrations().featureLevel() >= CheckDelayedEvent.introduced,
-            let event = try gateway.reading.localView().delayedEvent(id).event
-        else { return }
+        guard let event = try gateway.reading.localView().delayedEvent(id).event else { return }
         let check = Command.Action.checkDelayedEvent(CheckDelayedEvent(event))
         _ = try await gateway.perform(check, in: partition(of: event.send.roomID))
     }

@@ -58,6 +58,6 @@ struct DelayID {
 
 extension DelayedEvent {
     /// Whether the event's delay IDs must have a parent. A departure from a call outlives its
-    /// session, and an event without a time of scheduling dates from feature level 1.
+    /// session, and an event without a time of scheduling dates from the first release.
     var needsParent: Bool { scheduledAt != nil && !isCallDeparture }
 }

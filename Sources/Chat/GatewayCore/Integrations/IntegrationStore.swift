@@ -82,19 +82,6 @@ package struct IntegrationStore: Sendable {
         _ = try await commands.perform(.setAgentsStopped(SetAgentsStopped(isStopped)), in: .control)
     }
 
-    /// Throws unless the cluster's feature level permits integrations, according to the local
-    /// replica of the control partition.
-    package func requireIntegrations() throws(MatrixError) {
-        guard try commands.reading.localIntegrations().featureLevel() < .integrations else {
-            return
-        }
-        throw MatrixError(
-            .unrecognized,
-            "Integrations are not available until the upgrade is finalized. Upgrade all nodes, "
-                + "and then run `warbler cluster finalize`.",
-            status: 400
-        )
-    }
 }
 
 extension Gateway {

@@ -41,7 +41,6 @@ package struct BotAccounts: Sendable {
     ) async throws -> Integration {
         // All checks precede the creation of the account, because a user ID cannot be used again.
         let view = try await commands.reading.latestIntegrations()
-        try store.requireIntegrations()
         if let error = SetIntegration.rejection(ofAdding: name, to: try view.rows()) { throw error }
         let sender = try appService.map { try gateway.bridgedUserID($0.senderLocalpart) }
         let server = ServerName(trusted: gateway.settings.serverName)

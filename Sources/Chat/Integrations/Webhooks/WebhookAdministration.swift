@@ -228,7 +228,6 @@ package struct WebhookAdministration: Sendable {
             )
         }
         let view = try await gateway.reading.latestOfAll()
-        try IntegrationStore(gateway).requireIntegrations()
         guard (1...Self.roomsMax).contains(names.count) else {
             throw MatrixError.invalidParam("A webhook needs 1 to \(Self.roomsMax) rooms.")
         }

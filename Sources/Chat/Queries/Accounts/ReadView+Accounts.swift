@@ -96,9 +96,9 @@ extension ReadView {
         return isFound
     }
 
-    /// Returns whether release 0.9.0, whose tokens have no installation mark, created the cluster.
+    /// Returns whether the first release, whose tokens have no installation mark, created the cluster.
     package func mayHaveUnmarkedTokens() throws -> Bool {
-        try reader(.control).initialFeatureLevel() == .first
+        try reader(.control).wasCreatedByFirstRelease()
     }
 
     package func owner(of tokenMAC: [UInt8], in partition: PartitionID) throws -> TokenOwner? {

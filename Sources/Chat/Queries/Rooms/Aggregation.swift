@@ -33,8 +33,8 @@ final class Aggregation {
     /// The scan limit for a thread. For a reader who may not see all of a longer thread, the count
     /// stops at about this number.
     private static let threadRowsMax = 20_000
-    /// The maximum clock skew between successive leaders. The timeline time of events from feature
-    /// level 1 can decrease by this much.
+    /// The maximum clock skew between successive leaders. The timeline time of events from the
+    /// first release can decrease by this much.
     static let clockSkewMaxMilliseconds: UInt64 = 1_000
 
     init(

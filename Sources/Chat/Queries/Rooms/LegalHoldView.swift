@@ -57,13 +57,11 @@ package struct LegalHoldView: Sendable {
 
     /// Returns a held room whose content needs the key of a user, or nil if there is none.
     ///
-    /// A non-member's file counts only while `RetainHeldFile` is unavailable. Otherwise, any member
-    /// could defer the erasure of any user by posting the URI of that user's avatar.
+    /// A non-member's file does not count. Otherwise, any member could defer the erasure of any user
+    /// by posting the URI of that user's avatar.
     package func room(needingKeyOf user: UserID) throws(MatrixError) -> RoomID? {
         guard !holds.isEmpty else { return nil }
-        if let room = try view.mappingErrors({ try room(withMember: user) }) { return room }
-        let level = try view.mappingErrors { try view.reader(.control).featureLevel() }
-        return level < RetainHeldFile.introduced ? try heldFiles(of: user).values.first : nil
+        return try view.mappingErrors { try room(withMember: user) }
     }
 
     /// Returns all files of a user that a hold preserves, each with one of its held rooms.

@@ -81,7 +81,7 @@ extension ReadView {
                 guard thread != "main" else { return event.threadRoot == nil }
                 guard let rootID = EventID(thread.raw) else { return false }
                 guard let root = try rows.reader.location(of: rootID) else {
-                    // At feature level 1, the root of a thread is deleted before its replies.
+                    // The first release deleted the root of a thread before its replies.
                     return try event.threadRoot == rootID
                         && rows.reader.head(rows.room)?.lastExpiry != .zero
                 }

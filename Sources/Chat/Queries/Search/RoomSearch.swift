@@ -262,8 +262,8 @@ extension RoomAccess {
             )
         }
         if let newest = try first(below: end) { return newest }
-        // Events from feature level 1 are ordered only up to the clock skew between leaders, so the
-        // binary search aims above the watermark and a scan finds the exact event.
+        // Events from the first release are ordered only up to the clock skew between leaders, so
+        // the binary search aims above the watermark and a scan finds the exact event.
         let time = watermark.point.time.adding(milliseconds: Aggregation.clockSkewMaxMilliseconds)
         return try first(below: rows.boundary(of: time, before: end), mayScan: true)
     }

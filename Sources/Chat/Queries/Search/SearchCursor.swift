@@ -4,7 +4,7 @@ import Primitives
 /// A point in the total order of the events of all rooms. Searches go from high to low.
 ///
 /// The time of an event's point is the lowest timeline time of that event and of the room's later
-/// events. Points therefore follow a room's timeline even among events from feature level 1.
+/// events. Points therefore follow a room's timeline even among events from the first release.
 struct SearchPoint: Comparable, Sendable {
     var time: WallTime
     var partition: PartitionID

@@ -11,14 +11,11 @@ extension Node {
     package var homeSilenceMilliseconds: UInt64 { lagMilliseconds(.control) }
 
     /// The partition in which this node can queue locks and audit entries for unreachable
-    /// partitions, if the feature level allows queues.
-    package var lockQueue: PartitionID? {
-        featureLevel >= QueueLock.introduced ? reachableQuorum : nil
-    }
-
-    /// The control partition if this node can reach it, and otherwise the first partition of the
+    /// partitions.
+    ///
+    /// It is the control partition if this node can reach it, and otherwise the first partition of the
     /// node's region. It is nil without regions, and if the node reaches neither partition.
-    package var reachableQuorum: PartitionID? {
+    package var lockQueue: PartitionID? {
         let (topology, unreachable) = (topology, unreachablePartitions)
         let own = topology.roomPartitions(in: topology.region(of: number))
         return topology.lockQueues(map).first {

@@ -53,7 +53,7 @@ final class NodeShared: Sendable {
     private let running = Mutex<Command?>(nil)
     private let history = Mutex<Timeline?>(nil)
     private let locations = Mutex(Topology.none)
-    private let level = Atomic(FeatureLevel.first.raw)
+    private let level = Atomic(FeatureLevel.lowest.raw)
     let leases = RowSpaceLeases()
 
     init(entropy: @escaping @Sendable (Int) -> [UInt8]) { random = entropy }

@@ -60,7 +60,6 @@ struct LivenessLoop {
         let floor: @Sendable () -> HybridTimestamp
         /// Returns the current latency of the log's disk.
         let diskNanoseconds: @Sendable () -> UInt64
-        let featureLevel: @Sendable () -> FeatureLevel
         /// Publishes a change of the detector's status, and passes the status to the scheduler.
         let updateImpairments: @Sendable (ImpairmentStatus) -> Void
     }
@@ -136,7 +135,7 @@ struct LivenessLoop {
         ) { [liveness] in liveness.roundTripNanoseconds(to: $0) / 1_000_000 }
         if detector.status != previous { effects.updateImpairments(detector.status) }
         liveness.waitsForDisk = !detector.status.areMostDisksSlow
-        guard !reports.isEmpty, effects.featureLevel() >= LatencyReport.introduced else { return }
+        guard !reports.isEmpty else { return }
         effects.send(reports.map { ($0.to, .latency($0.report)) })
     }
 }
@@ -157,7 +156,6 @@ extension Node {
             diskNanoseconds: { [storage, time] in
                 storage.timer.withLock { $0.latestNanoseconds(now: time.monotonic()) }
             },
-            featureLevel: { [shared] in shared.featureLevel },
             updateImpairments: { [liveness, scheduler] status in
                 liveness.impairments.withLock { $0 = status.impairments }
                 scheduler.inbox.put(.control { $0.setImpairmentStatus(status) })

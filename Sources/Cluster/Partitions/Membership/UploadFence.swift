@@ -53,8 +53,7 @@ extension PartitionReplica {
         _ progress: [NodeID: [PartitionID: LogIndex]],
         tick: UInt64
     ) throws -> Bool {
-        // Nodes report their progress only from feature level 2.
-        guard featureLevel >= .integrations, !progress.isEmpty else { return true }
+        guard !progress.isEmpty else { return true }
         let old = placement.members.voters
         let entering = change.steps.filter { $0.action == .addVoter }.map(\.id)
         let leaving = change.steps.map(\.id).filter(old.contains)

@@ -13,20 +13,20 @@ package struct Bootstrap: Sendable {
 
     package let timeline: Timeline
     package let clock: HybridTimestamp
-    private let level: FeatureLevel
+    private let level: FeatureLevel?
     package private(set) var rows = WriteBatch()
     /// The durability watermarks that apply once `rows` are on disk.
     package private(set) var watermarks: [WatermarkEntry] = []
 
-    /// - Parameter level: The feature level at which the cluster starts.
-    package init(_ cluster: ClusterID, clock: HybridTimestamp, level: FeatureLevel = .first) {
+    /// - Parameter level: The feature level at which the cluster starts, or nil to record none.
+    package init(_ cluster: ClusterID, clock: HybridTimestamp, level: FeatureLevel? = nil) {
         timeline = Timeline(cluster: cluster, number: 1)
         self.clock = clock
         self.level = level
     }
 
     /// Writes the first entry of an empty log. In the control partition, a second entry records
-    /// any feature level above the first.
+    /// the feature level.
     ///
     /// - Parameter replica: The replica that owns the log.
     /// - Parameter voters: The partition's initial voters.
@@ -43,7 +43,7 @@ package struct Bootstrap: Sendable {
             ReplicaGroup(timeline, members: VoterConfiguration(voters: voters))
         )
         var contents: [(kind: RecordKind, body: [UInt8])] = [(.timelineStarted, begun.encoded)]
-        if log.partition == .control, level > .first {
+        if log.partition == .control, let level {
             contents.append((.facts, EntryBody.encode([.featureLevelSet(FeatureLevelSet(level))])))
         }
         let entries = zip(UInt64(1)..., contents).map {

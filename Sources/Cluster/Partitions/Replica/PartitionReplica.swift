@@ -17,7 +17,7 @@ package struct PartitionReplica: Sendable {
     /// The release of this node, which limits the entries that the replica can apply.
     var release = Release.current
     /// The scheduler's `featureLevel`, which limits the facts that the replica may propose.
-    var featureLevel = FeatureLevel.first
+    var featureLevel = FeatureLevel.lowest
     /// See `ReplicaFactory.commandObserver`.
     var commandObserver: ReplicaFactory.CommandObserver?
     /// Whether to campaign once all entries known to be committed are applied.

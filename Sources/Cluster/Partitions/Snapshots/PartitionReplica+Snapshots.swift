@@ -52,10 +52,8 @@ extension PartitionReplica {
         snapshotting.replaced.expiredBytes += snapshotting.rows.snapshot.expiredBytes
         snapshotting.logBytes = 0
         snapshotting.abandon()
-        // A replay passes the entries of snapshots that the replica already has. After a restore,
-        // the audit log can have such entries from a higher feature level.
-        guard due.layout == snapshotLayout, id.raftSnapshotLevel <= featureLevel,
-            index > snapshotIndex,
+        // A replay passes the entries of snapshots that the replica already has.
+        guard due.layout == snapshotLayout, index > snapshotIndex,
             let tail = try? raft.reader.log.tail(at: index)
         else { return }
         var (rows, changes) = projector.takeBatch()

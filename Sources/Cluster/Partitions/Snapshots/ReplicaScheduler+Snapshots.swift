@@ -27,14 +27,12 @@ extension ReplicaScheduler {
     private static var reportTicks: UInt64 { 10 }
     private static var reportLifetimeTicks: UInt64 { 30 }
 
-    /// The partitions that take Raft snapshots at the cluster's feature level.
-    var snapshotPartitions: [PartitionID] {
-        partitions.filter { $0.hasRaftSnapshots && $0.raftSnapshotLevel <= featureLevel }
-    }
+    /// The partitions that take Raft snapshots.
+    var snapshotPartitions: [PartitionID] { partitions.filter(\.hasRaftSnapshots) }
 
     /// Whether the previous release could not read a snapshot of this node's rows. A rollback then
     /// needs the current snapshots and the logs after them.
-    var snapshotsPaused: Bool { snapshots.stores?.layout.level ?? .first > featureLevel }
+    var snapshotsPaused: Bool { snapshots.stores.map { $0.layout.level > featureLevel } ?? false }
 
     /// Starts to write the snapshot for which `cut` ended a batch of rows.
     ///

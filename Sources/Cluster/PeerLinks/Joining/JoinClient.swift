@@ -78,6 +78,15 @@ package enum JoinClient {
         return try result.get()
     }
 
+    /// Returns whether any program accepts connections at an address. Blocks the calling thread.
+    package static func isListening(at address: PeerAddress) -> Bool {
+        let connection = ClientBootstrap(group: group).connectTimeout(connectTimeout)
+            .connect(host: address.host, port: Int(address.port))
+        guard let channel = try? connection.wait() else { return false }
+        channel.close(promise: nil)
+        return true
+    }
+
     private final class JoiningHandler: ChannelInboundHandler {
         typealias InboundIn = ByteBuffer
         typealias OutboundOut = ByteBuffer

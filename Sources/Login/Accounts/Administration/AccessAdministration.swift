@@ -37,7 +37,6 @@ extension AccountAdministration {
                 } else { "" }
             throw MatrixError(.userInUse, "User \(user) already exists.\(remedy)")
         }
-        if role.invitationLevel > .first { try checkFinalized("An invitation with this role") }
         guard groups.count <= AccountLink.groupsMax else {
             throw MatrixError.invalidParam("Specify at most \(AccountLink.groupsMax) groups.")
         }
@@ -52,7 +51,7 @@ extension AccountAdministration {
             creator: creator,
             expiresAt: gateway.time.adding(milliseconds: lifetime)
         )
-        row.kind = try await initialKind(kind, role: role)
+        row.kind = try initialKind(kind, role: role)
         let text = try await link(
             AccountLink(
                 kind: .invitation,
@@ -335,7 +334,7 @@ extension AccountAdministration {
         _ link: AccountLink,
         for milliseconds: UInt64
     ) async throws -> String {
-        let page = link.kind != .recovery && gateway.hasShortPaths ? "invite" : "link"
+        let page = link.kind != .recovery ? "invite" : "link"
         guard let url = gateway.pageURL(page) else {
             throw MatrixError.invalidParam(
                 """

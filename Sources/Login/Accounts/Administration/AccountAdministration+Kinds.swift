@@ -8,20 +8,16 @@ import Queries
 /// The rules for the kinds that administrators give to accounts.
 extension AccountAdministration {
     /// Validates the requested kind of a new account, or returns the default.
-    package func initialKind(_ requested: AccountKind?, role: Role) async throws -> AccountKind {
+    package func initialKind(_ requested: AccountKind?, role: Role) throws -> AccountKind {
         if let requested {
             try checkKind(requested, replacing: nil, role: role)
             return requested
         }
-        guard role != .bot else { return .other }
-        if try gateway.reading.localIntegrations().featureLevel() >= .integrations { return .staff }
-        let level = try await gateway.reading.latestIntegrations().featureLevel()
-        return level >= .integrations ? .staff : .other
+        return role == .bot ? .other : .staff
     }
 
     /// Throws unless an account with this role may receive a kind.
     func checkKind(_ kind: AccountKind, replacing current: AccountKind?, role: Role) throws {
-        try checkFinalized("Setting the kind of an account")
         guard let end = kind.expiresAt else { return }
         guard !role.isPrivileged else { throw MatrixError.externalAdministrator }
         guard end > gateway.time else {

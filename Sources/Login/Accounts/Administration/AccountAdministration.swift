@@ -58,7 +58,7 @@ package struct AccountAdministration: Sendable {
     ) async throws -> UserID {
         let user = try newUserID(name)
         try gateway.settings.checkProfile(displayName: displayName)
-        let initial = if let kind { kind } else { try await initialKind(nil, role: .user) }
+        let initial = if let kind { kind } else { try initialKind(nil, role: .user) }
         let region = try await AccountRegions(gateway).require(region, for: user)
         try await roles.provisioning(user, by: .manageUsers, isNew: true) {
             _ = try await gateway.perform(
@@ -203,7 +203,6 @@ package struct AccountAdministration: Sendable {
                     + "Use another name."
             )
         }
-        try checkFinalized("Reactivation")
         let approvals = try await roles.approvals()
         if approvals.contains(where: { $0.row.neverExpires && $0.row.subject == ByteString(user) })
         {
@@ -225,13 +224,6 @@ package struct AccountAdministration: Sendable {
             in: gateway.node.partition(of: user)
         )
         return user
-    }
-
-    /// Throws unless the feature level allows `feature`, which begins the error message.
-    package func checkFinalized(_ feature: String) throws {
-        guard try gateway.reading.localIntegrations().featureLevel() >= .integrations else {
-            throw MatrixError.needsFinalization(feature)
-        }
     }
 
     package func find(
@@ -305,13 +297,6 @@ extension MatrixError {
         MatrixError(
             .invalidUsername,
             "\(name) is not a valid user name. Use only a-z, 0-9 and the characters . _ = - / +"
-        )
-    }
-
-    static func needsFinalization(_ feature: String) -> MatrixError {
-        invalidParam(
-            "\(feature) needs a finalized upgrade. Upgrade all nodes, and then run "
-                + "`warbler cluster finalize`."
         )
     }
 

@@ -20,7 +20,7 @@ package struct AccountLink: Sendable, Hashable {
     package static let welcomePage = "account?view=welcome"
     /// The maximum number of groups in an invitation.
     package static let groupsMax = 20
-    /// The bit of the kind's byte that marks a link with details of the account (feature level 2).
+    /// The bit of the kind's byte that marks a link with details of the account.
     private static let detailsFlag: UInt8 = 0x80
 
     package let kind: Kind

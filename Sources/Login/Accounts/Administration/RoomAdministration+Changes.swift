@@ -26,11 +26,9 @@ extension RoomAdministration {
 
     /// Returns a room that administrators can manage.
     ///
-    /// - Throws: `MatrixError` for an unknown or erased room, for a direct chat, and before the
-    ///   upgrade is finalized.
+    /// - Throws: `MatrixError` for an unknown or erased room, and for a direct chat.
     @discardableResult
     package func manageableRoom(_ roomID: RoomID) async throws -> RoomView {
-        try await requireFinalizedUpgrade()
         let room = try await room(roomID)
         guard !room.isErased else {
             throw MatrixError.invalidParam("Room \(roomID) was erased. Create a new room.")
@@ -45,7 +43,6 @@ extension RoomAdministration {
 
     /// Changes a room. The caller checks `manageableRoom` and the approval, where they apply.
     package func apply(_ change: AdministerRoom.Change, to roomID: RoomID) async throws {
-        try await requireFinalizedUpgrade()
         try await gateway.commands.administer(roomID, change)
     }
 
@@ -54,7 +51,6 @@ extension RoomAdministration {
         guard let roomID = try await gateway.reading.latest([alias]).alias(alias)?.roomID else {
             throw MatrixError.notFound("The alias \(alias) does not exist. Check its spelling.")
         }
-        try await requireFinalizedUpgrade()
         // Update the room first, so that a retry still finds the alias.
         do throws(MatrixError) {
             try await gateway.commands.administer(roomID, .withdraw(alias))
@@ -69,7 +65,6 @@ extension RoomAdministration {
 
     /// Creates a room in this node's region. The server's account is its creator but not a member.
     package func create(_ new: NewRoom) async throws -> RoomID {
-        try await requireFinalizedUpgrade()
         if let parent = new.parent, try await manageableRoom(parent).kind() != .space {
             throw MatrixError.invalidParam(
                 "Room \(parent) is not a space. Name a space as the parent."
@@ -156,17 +151,9 @@ extension RoomAdministration {
         "m.room.server_acl": 100, "m.room.tombstone": 100, "org.matrix.msc3401.call.member": 0,
     ]
 
-    private func requireFinalizedUpgrade() async throws {
-        guard try await gateway.commands.canAdministerRooms() else {
-            throw MatrixError.needsFinalization("Room administration")
-        }
-    }
 }
 
 extension CommandClient {
-    func canAdministerRooms() async throws -> Bool {
-        try await reading.latestIntegrations().featureLevel() >= AdministerRoom.introduced
-    }
 
     func administer(
         _ roomID: RoomID,

@@ -19,23 +19,19 @@ package struct Mailer: Sendable {
 
     package init(_ accounts: AccountService) { self.accounts = accounts }
 
-    /// Whether this node has email settings and the feature level permits the queue.
-    package var isAvailable: Bool { (try? checkAvailable()) != nil }
+    /// Whether this node has email settings.
+    package var isAvailable: Bool { gateway.settings.smtp != nil }
 
     /// The name of the organisation.
     package var organisation: String { gateway.policies.current.branding.name }
 
     /// Throws an error with a remedy unless `isAvailable`.
     package func checkAvailable() throws(MatrixError) {
-        guard gateway.settings.smtp != nil else {
+        guard isAvailable else {
             throw .invalidParam(
                 "Email is not set up on this node. See `warbler guide Configure#send-email`."
             )
         }
-        guard let level = try? gateway.reading.localIntegrations().featureLevel() else {
-            throw .outOfService
-        }
-        guard level >= QueueEmail.introduced else { throw .needsFinalization("Email") }
     }
 
     /// Returns the language of the user's apps or first sign-in, or else `fallback` or the default.

@@ -29,11 +29,6 @@ package struct GroupAdministration: Sendable {
 
     package init(_ gateway: Gateway) { self.gateway = gateway }
 
-    /// Whether groups can be stored, which needs a finalized upgrade.
-    var isAvailable: Bool {
-        get throws { try gateway.reading.localIntegrations().featureLevel() >= .integrations }
-    }
-
     /// Returns the names of a user's groups, including the built-in one.
     package func groupNames(of user: UserID) async throws -> [String] {
         try await gateway.reading.latestGroups(.confirmedIfReachable).groups(of: user).map(\.name)

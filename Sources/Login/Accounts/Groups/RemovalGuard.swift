@@ -57,10 +57,6 @@ package struct RemovalGuard: Sendable {
         _ kind: RemovalKind,
         among population: Int
     ) async throws -> [UserID] {
-        // Until an upgrade is finalized, nothing can be recorded, so each change counts alone.
-        guard try GroupAdministration(gateway).isAvailable else {
-            return users.count <= kind.limit(among: population) ? users : []
-        }
         let new = try await filter(users, kind) { $0 == nil }
         try await submit(ScreenRemovals.commands(Removals(kind, .allowed, new), among: population))
         return try await filter(users, kind) { $0 == .allowed }

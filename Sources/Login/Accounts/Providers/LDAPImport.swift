@@ -25,7 +25,6 @@ package struct LDAPImport: Sendable {
     /// - Parameter continues: Returns false if this node must stop, because it no longer leads.
     func apply(_ listing: LDAPListing, while continues: @escaping @Sendable () -> Bool) async throws
     {
-        guard try groups.isAvailable else { return }
         try await AuditScope.recording(AuditEvent("ldap.sync")) {
             let linked = try await linkedAccounts()
             for batch in listing.users.evenBatches(ofAtMost: Self.batchSize) where continues() {

@@ -20,7 +20,7 @@ package struct OIDCGroups: Sendable {
 
     /// Gives a user exactly the groups of one provider that `values` names. Nil changes nothing.
     package func assign(_ values: [String]?, at provider: String, to user: UserID) async throws {
-        guard let values, try groups.isAvailable else { return }
+        guard let values else { return }
         let wanted = Set(values.map { ByteString(provider + " " + $0) })
         if gateway.reading.readsLocally {
             try await gateway.reading.refreshControl()

@@ -192,7 +192,6 @@ package struct AccountProvisioning: Sendable {
                 "The email address is not valid. Use the form name@example.org, in ASCII."
             )
         }
-        try administration.checkFinalized("An email address")
         let directory = EmailDirectory(accounts)
         if try await directory.owner(of: address) == user { return nil }
         try await directory.checkUnused(address, by: user)
@@ -220,7 +219,6 @@ package struct AccountProvisioning: Sendable {
     /// The link lets the user choose a password, and is valid for as long as an invitation. For an
     /// account with an external identity, it only opens the login page.
     package func signInLink(of user: UserID, serviceToken: String? = nil) async throws -> String? {
-        try administration.checkFinalized("A sign-in link")
         let account = try await administration.find(user.raw)
         guard try account.awaitsFirstSignIn else { return nil }
         if let url = gateway.pageURL(AccountLink.welcomePage),

@@ -43,9 +43,6 @@ package struct AccountRegions: Sendable {
         guard name?.isEmpty == false else { return nil }
         _ = try await gateway.reading.latest(in: .control)
         guard let wanted = try parse(name) else { return nil }
-        guard try gateway.reading.localIntegrations().featureLevel() >= .integrations else {
-            throw MatrixError.needsFinalization("The region of an account")
-        }
         guard let home = topology.effectivePolicy?.homeRegion else {
             throw MatrixError.invalidParam(
                 "Accounts have no region until you set a policy with `warbler cluster placement`."

@@ -24,7 +24,6 @@ package struct ResetLinks: Sendable {
         serviceToken: String? = nil
     ) async throws -> String {
         let administration = AccountAdministration(as: roles)
-        try administration.checkFinalized("A recovery that keeps the devices")
         let account = try await administration.findLoginAccount(name)
         let (user, prefix) = (account.userID, try urlPrefix())
         if let reason = try obstacle(to: kind, for: account) {
@@ -56,7 +55,6 @@ package struct ResetLinks: Sendable {
             let account = try await gateway.account(link.userID), account.mayHaveCredentials,
             account.passwordVersion == link.passwordVersion,
             try obstacle(to: link.kind, for: account) == nil,
-            try await issued.recordsCredentials(),
             try await issued.hasIssued(CredentialHash(.resetLink, of: link.userID, token.utf8))
         else { return nil }
         let subject = try await RoleDirectory(gateway).holder(link.userID)

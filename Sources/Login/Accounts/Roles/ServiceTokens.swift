@@ -162,7 +162,6 @@ extension RoleAdministration {
             )
         }
         if role == .bot {
-            try AccountAdministration(accounts).checkFinalized("SCIM")
             // The IP rules for administrators do not apply to SCIM, and only an owner may lift them.
             guard holder.role == .owner else {
                 throw PermissionDenied(

@@ -88,14 +88,6 @@ package struct DeviceGrant: Sendable {
         }
     }
 
-    /// Returns the 40-bit confirmation code that the page shows to the approving user and that the
-    /// terminal must submit. An attacker who sent the user code to a victim cannot see it.
-    ///
-    /// Only feature level 1 uses this code. Later levels use a random code and store its hash.
-    package func confirmationCode(to userCode: String, by userID: UserID) -> String {
-        macCharacters(8, .cliConfirmationCode, of: "\(userCode) \(userID)")
-    }
-
     // MARK: Tokens
 
     /// The account state to which a token is bound. The token becomes invalid when any of these

@@ -31,7 +31,7 @@ package struct PageLogin: Sendable, Hashable {
         /// The replacement of a lost second factor, with the token of the link that permits it.
         case newSecondFactor(token: String)
         case crossSigningReset
-        /// The page "Your account is ready". Release 0.9.0 reads it as `everything`.
+        /// The page "Your account is ready".
         case welcome
         /// The approval page for a message that an agent has proposed.
         case proposal(id: String)

@@ -48,9 +48,8 @@ extension AccountCall {
         let now = time
         guard let code = AuthorizationCode.open(text, by: accounts.oauth.codes, now: now),
             code.isFor(client: client, redirect: redirect, verifier: verifier),
-            try await isAuthentic(
-                code.user,
-                by: [CredentialHash(.authorizationCode, of: code.user.userID, text.utf8)]
+            try await IssuedCredentials(gateway.commands).hasIssued(
+                CredentialHash(.authorizationCode, of: code.user.userID, text.utf8)
             ),
             let account = try await gateway.account(code.user.userID)
         else {

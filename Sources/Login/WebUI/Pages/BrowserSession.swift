@@ -70,21 +70,7 @@ extension AccountCall {
         let browser = browser
         guard let secret = browser.secret, let user = browser.claimedUser else { return nil }
         let hash = user.credentialHash(.browserSession, in: BrowserSession.digest(secret))
-        return try await isAuthentic(user, by: [hash]) ? user : nil
-    }
-
-    /// Returns whether this server authenticated the user of the account that now has the name.
-    ///
-    /// - Parameter hashes: The hashes of the credentials that can prove it.
-    func isAuthentic(_ user: AuthenticatedUser, by hashes: [CredentialHash]) async throws -> Bool {
-        let issued = IssuedCredentials(gateway.commands)
-        guard try await issued.hasIssued(anyOf: hashes) else { return false }
-        // At the first feature level, no hash shows that a restore has discarded the account.
-        let view = gateway.reading.localView()
-        guard let restoredAt = try view.firstRestoreTime(after: user.authenticatedAt),
-            try await !issued.recordsCredentials()
-        else { return true }
-        return try await gateway.account(user.userID).map { $0.createdAt < restoredAt } ?? false
+        return try await IssuedCredentials(gateway.commands).hasIssued(hash) ? user : nil
     }
 
     /// Returns the cookies for a finished login.

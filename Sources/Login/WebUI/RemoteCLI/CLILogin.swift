@@ -124,14 +124,12 @@ extension AccountCall {
         ])
     }
 
-    /// Returns the 40-bit code that the approving user enters in the terminal.
+    /// Returns the 40-bit code that the approving user enters in the terminal. An attacker who sent
+    /// the user code to a victim cannot see it.
     func issueConfirmationCode(
         to code: String,
         for approval: DeviceCodeApproval
     ) async throws -> String {
-        guard try await IssuedCredentials(gateway.commands).recordsCredentials() else {
-            return accounts.deviceGrant.confirmationCode(to: code, by: approval.userID)
-        }
         let text = Base32.encode(gateway.node.random(5))
         let hash = CredentialHash(.cliConfirmation, of: approval.userID, "\(code) \(text)".utf8)
         try await IssuedCredentials(gateway.commands).recordIssue(
@@ -146,9 +144,6 @@ extension AccountCall {
         to code: String,
         by user: UserID
     ) async throws -> Bool {
-        guard try await IssuedCredentials(gateway.commands).recordsCredentials() else {
-            return Call.isEqual(text, accounts.deviceGrant.confirmationCode(to: code, by: user))
-        }
         let hash = CredentialHash(.cliConfirmation, of: user, "\(code) \(text)".utf8)
         return try await IssuedCredentials(gateway.commands).hasIssued(hash)
     }

@@ -98,7 +98,6 @@ extension AdminCommands {
         changes: [(row: UserFile.Row, change: AccountChange)], skipped: [String]
     ) {
         let accounts = AccountAdministration(accountService)
-        try waiting { try accounts.checkFinalized("An import") }
         let onlyProvider = accounts.providerNames.count == 1 ? accounts.providerNames.first : nil
         var file = try UserFile(request.csv, provider: request.provider ?? onlyProvider)
         let closed = try waiting { () -> Set<ByteString> in

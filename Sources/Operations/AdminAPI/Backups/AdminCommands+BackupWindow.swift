@@ -34,10 +34,9 @@ extension AdminCommands {
         return ScheduledBackupWindow(days: Int64(row.days), effectiveAt: time)
     }
 
-    /// The delay of a shorter window in milliseconds, or nil while the feature level allows none.
-    private var shorteningDelay: UInt64? {
-        guard node.featureLevel >= ShortenBackupWindow.introduced else { return nil }
-        return BackupWindow.delayDays * UInt64(configuration.testing.backupDaySeconds) * 1_000
+    /// The delay of a shorter window in milliseconds.
+    private var shorteningDelay: UInt64 {
+        BackupWindow.delayDays * UInt64(configuration.testing.backupDaySeconds) * 1_000
     }
 
     /// Returns the longest times for which expired and redacted content stays on disk.
@@ -97,8 +96,8 @@ extension AdminCommands {
         }
         var response = keepResponse(window)
         response.deletes = shortens ? deletes : nil
-        if shortens, let delay = shorteningDelay {
-            let time = Int64(now.adding(milliseconds: delay).milliseconds)
+        if shortens {
+            let time = Int64(now.adding(milliseconds: shorteningDelay).milliseconds)
             response.scheduledWindow = .init(days: request.days, effectiveAt: time)
         }
         return response
@@ -106,11 +105,11 @@ extension AdminCommands {
 
     func setBackupWindow(_ request: BackupKeepRequest) throws(AdminFailure) -> BackupKeepResponse {
         let days = try request.validDays()
-        if request.shorten, let delay = shorteningDelay {
-            let change = ShortenBackupWindow(days: days, delayMilliseconds: delay)
+        if request.shorten {
+            let change = ShortenBackupWindow(days: days, delayMilliseconds: shorteningDelay)
             _ = try submit(.shortenBackupWindow(change), to: .control)
         } else {
-            let change = SetBackupWindow(days: days, mayShorten: request.shorten)
+            let change = SetBackupWindow(days: days, mayShorten: false)
             _ = try submit(.setBackupWindow(change), to: .control)
         }
         shipper.wake()

@@ -53,15 +53,8 @@ extension AdminCommands {
             )
         }
         guard !access.isEmpty else { return }
-        let settings: RemoteSettings
-        do { settings = try RemoteSettings(section: access) } catch {
+        do { _ = try RemoteSettings(section: access) } catch {
             throw AdminFailure(code, "Cannot use the \(purpose): \(error)")
-        }
-        guard settings.featureLevel <= node.featureLevel else {
-            throw .badArgument(
-                "Cannot use a remote that refers to other remotes during an upgrade. Upgrade all "
-                    + "nodes, and run `warbler cluster finalize`."
-            )
         }
     }
 

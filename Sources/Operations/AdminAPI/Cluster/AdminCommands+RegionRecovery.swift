@@ -22,13 +22,6 @@ extension AdminCommands {
         _ progress: (JSONValue) -> Void
     ) throws(AdminFailure) -> RegionRecoverResponse {
         let region = request.region
-        guard node.featureLevel >= .integrations else {
-            throw AdminFailure(
-                .clusterUpgrade,
-                "Cannot recover a region online, because the last upgrade is not finalized. See "
-                    + "`warbler guide Failures#recover-a-region-offline`."
-            )
-        }
         let status = try view.clusterStatus()
         let topology = try reading { try node.view().reader(.control).topology(node.map) }
         let lost = topology.members(in: region).map(\.id)

@@ -25,7 +25,6 @@ extension AdminCommands {
         _ request: ServerKeyRotationRequest
     ) throws(AdminFailure) -> ServerKeyRotationResponse {
         try waiting { [node] in try await node.readBarrier([.control]) }
-        try requireKeyRotation()
         let removed = UInt32(try reading { try node.formerNodes().count })
         try waitForWrapKey(without: removed)
         // The attacker may have copied the key ring of a node that was never removed.
@@ -161,7 +160,7 @@ extension AdminCommands {
         if !row.state.isRemoved {
             let found = try prepareRemoval(request)
             warning = removalWarning(without: id)
-            if !configuration.cluster.seeds.isEmpty, node.featureLevel >= .integrations {
+            if !configuration.cluster.seeds.isEmpty {
                 // This ends the trust in the join secret, with which the node would join again.
                 let command = RotateServerKeys(isCompromised: true, removedNodes: 0)
                 _ = try submit(.rotateServerKeys(command), to: .keys)
@@ -205,14 +204,6 @@ extension AdminCommands {
             )
         }
         return (found.id, found.row)
-    }
-
-    private func requireKeyRotation() throws(AdminFailure) {
-        guard node.featureLevel < .integrations else { return }
-        throw .badArgument(
-            "Cannot rotate the server keys during an upgrade. Upgrade all nodes, and run "
-                + "`warbler cluster finalize`."
-        )
     }
 
     private func waitForWrapKey(without removedNodes: UInt32) throws(AdminFailure) {

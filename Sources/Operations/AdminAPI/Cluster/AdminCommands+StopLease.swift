@@ -13,11 +13,10 @@ import Queries
 /// The commands that take and release the stop lease.
 extension AdminCommands {
     func takeStopLease(_ request: StopLeaseRequest) throws(AdminFailure) -> CanStopResponse {
-        let level = try latestFeatureLevel()
+        try catchUpWithControl()
         // The lease is read before the check, so the swap fails if the check used another lease.
         let previous = try view.stopLease()
         var response = try view.canStop(CanStopRequest(name: request.name, requireHealthy: true))
-        guard level >= SetStopLease.introduced else { return response }
         let lease = try view.makeStopLease(request)
         _ = try submit(.setStopLease(SetStopLease(lease, replacing: previous)), to: .control)
         response.leaseExpiresAt = Int64(clamping: lease.expiresAt.milliseconds)
@@ -28,8 +27,8 @@ extension AdminCommands {
         _ request: ReleaseLeaseRequest
     ) throws(AdminFailure) -> ReleaseLeaseResponse {
         let holder = try view.findOrOwn(request.name, try view.clusterStatus())
-        guard try latestFeatureLevel() >= SetStopLease.introduced,
-            let lease = try view.stopLease(), lease.node == holder.id
+        try catchUpWithControl()
+        guard let lease = try view.stopLease(), lease.node == holder.id
         else { return ReleaseLeaseResponse(released: false) }
         _ = try submit(.setStopLease(SetStopLease(nil, replacing: lease)), to: .control)
         return ReleaseLeaseResponse(released: true)
@@ -42,9 +41,10 @@ extension AdminCommands {
         _ remove: () throws(AdminFailure) -> Value
     ) throws(AdminFailure) -> Value {
         // Without a quorum, the removal's own check explains the refusal.
-        guard try !view.clusterStatus().withoutQuorum.contains(.control),
-            try latestFeatureLevel() >= SetStopLease.introduced
-        else { return try remove() }
+        guard try !view.clusterStatus().withoutQuorum.contains(.control) else {
+            return try remove()
+        }
+        try catchUpWithControl()
         let (lease, previous) = try takeLease(toRemove: leaving)
         // The lease of a removed node has no effect, so only a failure must release it.
         do throws(AdminFailure) { return try remove() } catch {
@@ -96,8 +96,8 @@ extension AdminCommands {
         }.get()
     }
 
-    /// Returns the feature level after a read barrier on the control partition.
-    private func latestFeatureLevel() throws(AdminFailure) -> FeatureLevel {
-        try waiting { [gateway] in try await gateway.reading.latestIntegrations().featureLevel() }
+    /// Waits until this node has applied every committed change of the lease.
+    private func catchUpWithControl() throws(AdminFailure) {
+        _ = try waiting { [gateway] in try await gateway.reading.latest(in: .control) }
     }
 }

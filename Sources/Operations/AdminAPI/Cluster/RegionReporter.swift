@@ -75,7 +75,7 @@ struct RegionReporter {
                 ticks.min().map {
                     autonomyEnd(
                         afterSilenceOf: $0 * 1_000 / ClusterView.ticksPerSecond,
-                        canQueueLocks: hasOwnQuorum && node.featureLevel >= QueueLock.introduced
+                        canQueueLocks: hasOwnQuorum
                     )
                 } ?? "unknown"
             return region
@@ -88,7 +88,7 @@ struct RegionReporter {
             hasEnded ? .autonomyEnded : isCutOff ? .cutOff : hasQuorum ? .connected : .noQuorum
         var region = RegionStatus(name: name, state: state)
         let rooms = topology.roomPartitions(in: name)
-        let hasOwnAccounts = !own.contains(.control) && node.featureLevel >= AccountHome.introduced
+        let hasOwnAccounts = !own.contains(.control)
         region.messages = .bool(!hasEnded && available.isSuperset(of: rooms))
         region.logins = .bool(
             !hasEnded && available.isSuperset(of: hasOwnAccounts ? rooms : node.map.shared)

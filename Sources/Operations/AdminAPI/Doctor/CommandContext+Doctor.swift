@@ -31,7 +31,6 @@ extension CommandContext {
             snapshot.cluster = collect("the cluster status") { try Self.cluster(seenBy: view) }
         }
         if let ready {
-            snapshot.awaitsConversion = .success(ready.files.keyRings.awaitsConversion)
             snapshot.accounts = collect("the accounts") { try ready.administratorCounts(for: role) }
             snapshot.backups = collect("the backup targets") { try ready.backupSummaries() }
             snapshot.mediaStore = collect("the media store") { try ready.mediaStoreStatus() }
@@ -89,7 +88,6 @@ extension CommandContext {
         let settings = view.links.compareSettings()
         var cluster = DoctorSnapshot.Cluster()
         cluster.ownName = health.nodes.first(where: \.isOwn)?.name
-        cluster.featureLevel = view.node.featureLevel
         cluster.nodeCount = health.nodes.count
         cluster.downNodes = health.nodes.filter { !$0.isUp }.map(\.name)
         cluster.clockOffsets = health.nodes.filter(\.isUp).map {
@@ -138,12 +136,9 @@ extension AdminCommands {
             let drills = try self.drills(of: target, plan)
             var backup = DoctorSnapshot.Backup(target: target)
             backup.isStalled = shipper.failure(of: target) != nil || lagging.contains(target)
-            // At a lower level, the node that writes the backup sends no confirmations.
-            if node.featureLevel >= BackupConfirmation.introduced {
-                let status = row(target, plan, lastConfirmed(plan), DrillStatus())
-                if status.restorableUntil != nil, status.lagSeconds ?? 0 >= Self.lagSecondsMax {
-                    backup.isStalled = true
-                }
+            let status = row(target, plan, lastConfirmed(plan), DrillStatus())
+            if status.restorableUntil != nil, status.lagSeconds ?? 0 >= Self.lagSecondsMax {
+                backup.isStalled = true
             }
             backup.missingProtection = shipper.protection.problem(of: target)
             backup.hasBeenDrilled = drills.last != nil

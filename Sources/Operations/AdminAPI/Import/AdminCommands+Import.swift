@@ -45,7 +45,6 @@ extension AdminCommands {
                 control.joinTokens().contains { $0.token.expiresAt > gateway.time }
             ),
             ("has a backup target", !control.backupPlans().isEmpty),
-            ("has an upgrade that is not finalized", node.featureLevel < AdvanceImport.introduced),
         ]
         guard let obstacle = obstacles.first(where: \.1)?.0 else { return }
         throw ArchiveFailure(

@@ -96,7 +96,6 @@ extension AdminCommands {
         try waiting { [gateway] in
             let store = IntegrationStore(gateway)
             let others = try await store.latestIntegrations().filter { $0.id != service?.id }
-            try store.requireIntegrations()
             if let error = SetIntegration.rejection(ofAdding: name, to: others.map(\.row)) {
                 guard error.code == .userInUse else { throw error }
                 throw MatrixError(

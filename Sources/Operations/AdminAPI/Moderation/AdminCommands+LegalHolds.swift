@@ -20,7 +20,7 @@ import Queries
 /// ticket, which `hold.read` requires. A ticket has the form `EXPIRY.SCOPE.MAC`. Its scope is the
 /// end of the exported timeline or a media ID. It is valid for one caller and one hold.
 ///
-/// From feature level 2, the scope for a remote caller is `END~SECRET` or `MEDIA~END~SECRET`. The
+/// The scope for a remote caller is `END~SECRET` or `MEDIA~END~SECRET`. The
 /// server stores a hash of the last two parts, so the server keys cannot replace the approval.
 extension AdminCommands {
     private static var ticketMilliseconds: UInt64 { millisecondsPerDay }
@@ -85,8 +85,7 @@ extension AdminCommands {
         let expiry = gateway.time.adding(milliseconds: Self.ticketMilliseconds)
         let end = "\(StreamPosition.after(index).raw)"
         let scope = try waiting { [gateway, user = caller.remoteUser] () -> String in
-            guard let user, try await IssuedCredentials(gateway.commands).recordsCredentials()
-            else { return end }
+            guard let user else { return end }
             let export = "\(end)~\(hexadecimal(gateway.node.random(16)))"
             try await IssuedCredentials(gateway.commands).recordIssue(
                 of: tickets.hash(of: export, by: user),

@@ -101,10 +101,9 @@ extension AdminCommands {
     private func summary(of room: RoomMetadata, under policy: RetentionPolicy) throws -> RoomSummary
     {
         let partition = gateway.node.map.partition(of: room.roomID)
-        var summary = RoomSummary(roomID: room.roomID)
+        var summary = RoomSummary(roomID: room.roomID, kind: try room.state.kind())
         summary.name = try room.name()
         summary.alias = try room.alias()
-        summary.kind = try room.state.kind()
         summary.lastActiveAt = Int64(clamping: try room.lastActivity().milliseconds)
         summary.joinedMembers = Int64(room.head.counts.joined)
         // A room's events form one chain, so the depth of the newest event is their number.

@@ -9,7 +9,7 @@ import Primitives
 /// never inherits that capability, so this process reads root's files for it.
 extension RemoteSettings {
     private static let configurationBytesMax = 1 << 20
-    /// Nodes at feature level 1 pass the encoded file in an environment variable of up to 128 KiB.
+    /// The size limit of a file that a remote refers to, such as a key.
     private static let fileBytesMax = 64 << 10
 
     /// Returns the text form of a remote, or nil if it is not configured or rclone is missing.

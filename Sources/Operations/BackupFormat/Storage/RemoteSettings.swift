@@ -1,5 +1,5 @@
 import Platform
-package import Primitives
+import Primitives
 
 /// The settings of an rclone remote, with the remotes and the files that they refer to.
 ///
@@ -64,9 +64,6 @@ package struct RemoteSettings: Sendable {
 
     /// Whether the remote is this machine's file system.
     var isLocal: Bool { remotes[0]["type"] == "local" }
-
-    /// The lowest feature level whose nodes can use these settings.
-    package var featureLevel: FeatureLevel { remotes.count > 1 ? .integrations : .first }
 
     /// Returns whether the settings are the same, or use the same S3 access key.
     func sharesCredentials(with other: RemoteSettings) -> Bool {

@@ -32,11 +32,6 @@ extension MediaStore {
     /// - Parameter access: The text form of `RemoteSettings`, or an empty string for a directory.
     /// - Parameter cacheBytes: The size of each node's cache, or nil to leave it unchanged.
     package func add(_ target: String, access: String, cacheBytes: UInt64?) throws {
-        guard node.featureLevel >= SetMediaStore.introduced else {
-            throw AdminFailure.badArgument(
-                "Cannot add a media store during an upgrade. Run `warbler cluster finalize` first."
-            )
-        }
         try awaitCommitted()
         let old = try node.view().reader(.control).mediaStore()
         let storage = try source.open(target, access: access, fence: nil).storage

@@ -54,13 +54,6 @@ package struct ClusterRecovery: Sendable {
             throw .badArgument("--keep-sessions cannot be used with --force or --compromised.")
         }
         try checkMajorityIsLost()
-        guard !request.compromised || node.featureLevel >= .integrations else {
-            throw .badArgument(
-                "Cannot replace the server keys during an upgrade. Block client access, recover "
-                    + "with --not-compromised, finalize the upgrade, and run "
-                    + "`warbler keys rotate --cluster --compromised`."
-            )
-        }
         do {
             // Recovery does not share the lock of drills, because a drill can take hours.
             let result = try Self.lock.withLockIfAvailable { _ in
@@ -245,7 +238,7 @@ package struct ClusterRecovery: Sendable {
 
     /// Returns whether the other nodes may have replaced stolen keys after this node lost contact.
     private func suggestsReplacedKeys(_ backups: Backups) -> Bool {
-        node.featureLevel >= .integrations && backups.unverified != nil
+        backups.unverified != nil
     }
 
     /// Returns the partitions of the lost regions other than the home region. Such a region keeps

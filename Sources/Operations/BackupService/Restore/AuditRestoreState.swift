@@ -13,24 +13,15 @@ struct AuditRestoreState {
     var isOfLaterTimeline = false
     /// The reason why the audit log is incomplete, if it is.
     var problem: String?
-    /// The converter of the Raft snapshot, if the restore point precedes its feature level. The
-    /// audit partition then gets a new Raft log with the same audit entries.
-    var converter: AuditSnapshotConverter?
     private let begunAt = WallTime.now
 
-    /// Returns whether the restore copies the next fact of the audit partition.
-    ///
-    /// - Parameter isLater: Whether the fact was written after the restore point.
-    /// - Parameter level: The restored feature level.
-    func keeps(_ fact: Fact, isLater: Bool, at level: FeatureLevel) -> Bool {
-        if isLater {
-            // A later Raft snapshot can have a newer row layout, or lack entries that return.
-            if case .snapshotDue = fact { return false }
-            if case .snapshotSealed = fact { return false }
-            if case .auditEntriesExpired = fact { return fact.requiredLevel <= level }
+    /// Returns whether the restore copies a fact of the audit partition from after the restore point.
+    static func keeps(later fact: Fact) -> Bool {
+        // A later Raft snapshot can have a newer row layout, or lack entries that return.
+        switch fact {
+        case .snapshotDue, .snapshotSealed: false
+        default: true
         }
-        if case .keepAuditLog = fact.restoreRule { return true }
-        return converter == nil
     }
 
     /// Returns the audit entries that record the restore itself.

@@ -53,7 +53,6 @@ extension RestoreCluster {
         try writer.copy(from: &reader, and: &later) { _, _ in }
         _ = try writer.finish()
         if writer.serverKeys.areStolen, options.asOf == nil { writeError(Self.stolenKeysWarning) }
-        if let warning = options.deviceWarning(at: writer.level) { writeError(warning) }
         if let problem = reader.readError {
             writeError("Warning: the list of later changes is incomplete: \(problem)")
         }

@@ -327,7 +327,6 @@ package struct RestoreCluster {
             )
         }
         if !options.keepSessions { writeError(AdmissionNotice.signedOut) }
-        if let warning = options.deviceWarning(at: written.level) { writeError(warning) }
         return [
             "server_name": .string(manifest.serverName),
             "partitions": .integer(Int64(manifest.partitions)),

@@ -64,8 +64,8 @@ struct RestoredDirectory {
             serverName: manifest.serverName,
             partitions: Int(manifest.partitions),
             mode: mode.name,
-            // The restore point may precede an upgrade, and the level selects the file format.
-            level: changes.isPointInTime ? BuildInfo.release.levels.lowerBound : manifest.level
+            // The level of the restored data is known only after it has been read.
+            level: BuildInfo.release.levels.lowerBound
         )
         try identity.write(in: directory)
         try NodeFiles.createDirectory(directory + "/keys")
@@ -137,25 +137,22 @@ struct RestoredDirectory {
             )
             writer.mediaStore = .new(row, access: newStore.access, isFilled: fileSources == nil)
             writer.historyID = newStore.historyID
-            writer.changes.require(MediaStoreSet.introduced)
         }
         let watermarks = try writer.finish()
         if !reader.fileSizes.isEmpty {
             try fileSources?.write(in: directory, with: writer.serverKeys.backupKeys())
         }
-        identity.level = max(identity.level, writer.level)
+        identity.level = writer.level
         try identity.write(in: directory)
         try files.log.flush(wait: true)
         try files.watermark.save(watermarks)
         isClosed = true
         try files.close()
-        try files.keyRings.requireSeal(at: identity.level)
-        try NodeFiles.authenticateDatabases(files.keyRings) { _ in }
         return writer
     }
 
     /// Returns the seal of the filled directory.
     func seal() throws -> DirectorySeal {
-        try NodeKeyRings(in: configuration.data.directory, root: root.secret, creatingAt: nil).seal
+        try NodeKeyRings(in: configuration.data.directory, root: root.secret, isNew: false).seal
     }
 }

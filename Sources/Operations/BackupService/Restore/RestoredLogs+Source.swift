@@ -1,6 +1,7 @@
 import BackupFormat
 import Homeserver
 import MessageLog
+import Observability
 import Primitives
 import RaftSnapshots
 
@@ -16,6 +17,9 @@ extension RestoredLogs {
         observe: (SnapshotItem, Double) throws -> Void
     ) throws {
         agreed = reader.agreed
+        changes.require(BuildInfo.release.levels.lowerBound)
+        changes.require(reader.manifest.level)
+        if let last = later?.manifest { changes.require(last.level) }
         changes.mayLackAccounts = !reader.isConsistentCut
         audit.pending = try reader.pendingAuditEntries()
         audit.isOfLaterTimeline = later != nil
@@ -80,12 +84,7 @@ extension RestoredLogs {
                 }
                 if reread.contains(partition) { try noteLater(entries, of: partition) }
             case .raftSnapshot(let snapshot):
-                if snapshot.partition == .audit {
-                    if level < snapshot.partition.raftSnapshotLevel {
-                        audit.converter = try AuditSnapshotConverter(for: reader)
-                    }
-                    if audit.converter == nil { try take(snapshot) }
-                }
+                if snapshot.partition == .audit { try take(snapshot) }
                 if snapshot.partition == .control, gaps.contains(.control),
                     snapshot.tail.clock > end
                 {

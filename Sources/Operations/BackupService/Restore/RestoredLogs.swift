@@ -22,8 +22,6 @@ struct RestoredLogs {
     private static let lostEntriesMax = 1 << 20
     /// The maximum number of keys in one log entry.
     private static let keysMax = 128
-    /// The maximum number of facts in one entry of a converted audit log.
-    private static let convertedFactsMax = 64
     /// The kinds of facts with which most entries begin. These entries need not be decoded, because
     /// they never change accounts or devices.
     private static let bulkKinds = [
@@ -47,8 +45,7 @@ struct RestoredLogs {
     var changes = RestoredChanges(drawnBy: Entropy.bytes)
     let end: HybridTimestamp
     private(set) var records: UInt64 = 0
-    /// The feature level of the restored data. It is lower than the source's if the restore point
-    /// precedes a finalization.
+    /// The feature level of the restored data.
     var level: FeatureLevel { changes.level }
     /// The end of the committed entries, or nil if all restored entries were committed.
     var agreed: AgreedEnd?
@@ -127,10 +124,6 @@ struct RestoredLogs {
 
     mutating func take(_ more: [SnapshotKey]) throws {
         record(more)
-        // Generations outlast a restore to an earlier time, and the first level cannot read them.
-        if more.contains(where: { $0.live?.kind.isServerKeyGeneration == true }) {
-            changes.require(.integrations)
-        }
         for key in more { try serverKeys.record(key) }
         keys += more
         while keys.count > Self.keysMax {
@@ -218,24 +211,7 @@ struct RestoredLogs {
     mutating func takeAudit(chunk number: Int, _ bytes: [UInt8], of partition: PartitionID) throws {
         try snapshotRows(in: bytes) { try audit.pending.take(rowOf: $0, &$1, $2, of: partition) }
         guard partition == .audit else { return }
-        guard let facts = try audit.converter?.facts(in: bytes) else {
-            return try take(chunk: number, bytes, of: partition)
-        }
-        try appendConverted(facts)
-    }
-
-    /// Appends to the new Raft log that replaces the audit partition's Raft snapshot and log.
-    private mutating func appendConverted(_ facts: [Fact]) throws {
-        if logs[.audit] == nil {
-            logs[.audit] = restoration.begin(.audit, in: store, into: &batch)
-            // The first entry of a log must name its members.
-            try restoration.end(&logs[.audit]!, into: &batch)
-        }
-        for first in stride(from: 0, to: facts.count, by: Self.convertedFactsMax) {
-            let part = Array(facts[first...].prefix(Self.convertedFactsMax))
-            try restoration.append(facts: part, to: &logs[.audit]!, into: &batch)
-        }
-        if batch.byteSize > Self.batchBytes { try write() }
+        try take(chunk: number, bytes, of: partition)
     }
 
     /// Collects from a chunk of the newest base backup the legal holds and revocations that were
@@ -260,17 +236,14 @@ struct RestoredLogs {
     mutating func takeAudit(from entries: [LogEntry], of partition: PartitionID) throws {
         for entry in entries { try audit.pending.take(entry, of: partition) }
         guard partition == .audit else { return }
-        var (entries, facts) = (entries, [Fact]())
+        var entries = entries
         for index in entries.indices {
-            // The audit log continues after the restore point, possibly at a higher level.
-            let isLater = entries[index].clock > end
             let written = try entries[index].facts
-            let kept = written.filter { audit.keeps($0, isLater: isLater, at: level) }
+            for fact in written { changes.require(fact.requiredLevel) }
+            guard entries[index].clock > end else { continue }
+            let kept = written.filter(AuditRestoreState.keeps(later:))
             if kept.count < written.count { entries[index].body = EntryBody.encode(kept) }
-            facts += kept
         }
-        for fact in facts { changes.require(fact.requiredLevel) }
-        guard audit.converter == nil else { return try appendConverted(facts) }
         try append(entries[...], to: partition)
         if batch.byteSize > Self.batchBytes { try write() }
     }
@@ -333,7 +306,6 @@ struct RestoredLogs {
         let floors = logs.filter { $0.key != .control && $0.key != .audit }
             .mapValues { numbersFloor(at: $0.lastIndex.next) }
         let now = max(restored.at, manifest.clock.wallTime)
-        changes.endUnrecordedBrowserSessions(at: now)
         for partition in logs.keys.sorted() {
             let isLost = !keepsSessions || stalledPartitions.contains(partition)
             var facts = changes.facts(
@@ -431,7 +403,6 @@ struct RestoredLogs {
         try retireLostAccounts()
         if serverKeys.areStolen {
             keys.append(serverKeys.replacement(id: manifest.nextKeyID - 1))
-            changes.require(.integrations)
         }
         try ArchiveError.checkSupported(level)
         try endLogs()

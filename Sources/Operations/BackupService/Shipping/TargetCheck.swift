@@ -147,7 +147,7 @@ final class TargetCheck: @unchecked Sendable {
                 continue
             }
             try checkNotStopped()
-            // Release 0.9.0 writes no second copies, and deletes those that it finds.
+            // An object that the first release wrote has no second copy.
             let isDamage =
                 object.number >= manifest.keys.first || sizes[ByteString(object.name)] == nil
             if try found.isEmpty || !verify(object, with: credentials(object), isDamage: isDamage) {

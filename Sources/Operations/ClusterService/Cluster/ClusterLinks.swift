@@ -112,10 +112,8 @@ package final class ClusterLinks: Sendable {
         key = Self.key(of: files.nodeRing.ring)
         self.logger = logger
         state = Mutex(State(file: try PeersFile.read(files.keyRings.seal)))
-        handle(SharedSettings.self) { [weak self, own = settings] settings, sender in
-            self?.state.withLock {
-                $0.settings[sender] = settings.withoutFormerDefaults(comparedWith: own)
-            }
+        handle(SharedSettings.self) { [weak self] settings, sender in
+            self?.state.withLock { $0.settings[sender] = settings.withoutFormerDefaults }
         }
     }
 
@@ -195,7 +193,7 @@ package final class ClusterLinks: Sendable {
     /// A message that needs a higher feature level than the cluster's is dropped, because a node
     /// of the previous release could not decode it.
     package func send(_ messages: [(to: NodeID, message: PeerMessage)]) {
-        let (current, level) = state.withLock { ($0.links, $0.node?.featureLevel ?? .first) }
+        let (current, level) = state.withLock { ($0.links, $0.node?.featureLevel ?? .lowest) }
         guard let links = current else { return }
         var messages = messages
         messages.removeAll { $0.message.requiredLevel > level }
@@ -364,7 +362,7 @@ package final class ClusterLinks: Sendable {
         }
         state.withLock { $0.links = links }
         // Peers that connected before `links` was stored have not received the settings.
-        for other in file.others { send(settings.withFormerDefaults, to: other.peer.node) }
+        for other in file.others { send(settings, to: other.peer.node) }
         logger.log(
             .notice,
             "listening for peer connections",
@@ -453,7 +451,7 @@ package final class ClusterLinks: Sendable {
                 [.node: LogValue(peer), .reason: LogValue(failure.description)]
             )
         case .connected(let peer, .requests):
-            send(settings.withFormerDefaults, to: peer)
+            send(settings, to: peer)
             for handler in state.withLock({ $0.connectionHandlers }) { handler(peer) }
         case .connected, .failed: break
         case .refused(let refusal, let caller):

@@ -18,7 +18,7 @@ extension ClusterView {
         }
         let unavailable = clusterStatus.withoutQuorum
         // A node can restart during a network cut, because it has no vote on the other side.
-        if self.node.reachableQuorum != nil {
+        if self.node.lockQueue != nil {
             clusterStatus.groups.removeAll {
                 unavailable.contains($0.partition) && !($0.voters + $0.outgoing).contains(node.id)
             }

@@ -268,7 +268,7 @@ package struct ClusterView: Sendable {
                 + "see `warbler guide Failures#recover-from-region-loss`."
         }
         if !down.isEmpty, clusterStatus.withoutQuorum.contains(.control),
-            let quorum = node.reachableQuorum, quorum != .control
+            let quorum = node.lockQueue, quorum != .control
         {
             return "This region is cut off, probably by a network partition. Repair the network, "
                 + "and see `warbler guide Regions#work-during-a-network-cut`. If the other nodes "

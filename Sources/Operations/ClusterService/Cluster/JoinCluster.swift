@@ -96,11 +96,7 @@ package struct JoinCluster {
         if let snapshot { _ = try open(snapshot) }
         let root = try NodeFiles.rootKey(configuration)
         try NodeFiles.createDirectory(keys)
-        let ring = try NodeKeyRings.nodeRing(
-            in: directory,
-            root: root.secret,
-            creatingAt: BuildInfo.release.levels.upperBound
-        )
+        let ring = try NodeKeyRings.nodeRing(in: directory, root: root.secret, isNew: true)
         let admission = try requestAdmission(from: member, secret, with: ClusterLinks.key(of: ring))
         guard let own = admission.peers.first(where: { $0.peer.node == admission.node }),
             let port = own.peer.address?.port
@@ -135,9 +131,7 @@ package struct JoinCluster {
         )
         try identity.write(in: directory)
         let file = PeersFile(own: admission.node, port: port, nodes: admission.peers)
-        try file.write(
-            NodeKeyRings.prepareToJoin(at: admission.level, in: directory, root: root.secret)
-        )
+        try file.write(NodeKeyRings.prepareToJoin(in: directory, root: root.secret))
         if cluster.exists { try cluster.destroy() }
         _ = try cluster.create(
             ClusterKeyRing(joining: admission.keyRing, root: root.secret, random: Entropy.bytes)

@@ -3,7 +3,6 @@ package import Commands
 package import Configuration
 package import HTTPService
 import Homeserver
-package import KeyFiles
 package import Logging
 package import MatrixModel
 import MultiRaft
@@ -41,12 +40,11 @@ package final class NodeReports: Sendable {
     /// Loads the usage history, and starts to receive the reports of other nodes.
     package init(
         _ links: ClusterLinks,
-        _ keyRings: NodeKeyRings,
         _ configuration: Configuration,
         _ logger: Logger
     ) throws {
-        directory = keyRings.seal.directory
-        upgrade = Mutex(try UpgradeReporter(keyRings, configuration, logger))
+        directory = configuration.data.directory
+        upgrade = Mutex(try UpgradeReporter(configuration, logger))
         usage = Mutex(UsageRecorder(directory: directory))
         links.handle(NodeReport.self) { [self] in receive($0, from: $1) }
         links.handle(ServingReport.self) { [serving] report, node in
@@ -128,7 +126,6 @@ package final class NodeReports: Sendable {
             }
             report.upgrade.requestedLevel = sent
             receive(report, from: commands.node.number())
-            if report.requiredLevel > view.node.featureLevel { report.resources = nil }
             links.broadcast(report)
         }
         let save: @Sendable () throws -> Void = { [self] in

@@ -8,6 +8,7 @@ import Homeserver
 package import Logging
 import MatrixModel
 import MultiRaft
+import NodeStorage
 import Observability
 import Partitions
 package import Platform
@@ -106,17 +107,34 @@ package final class UpgradeCoordinator: Sendable {
     /// the upgrade when that time has passed.
     private func check(_ services: Services, _ run: JobRun) throws {
         let view = services.view
+        try completeMigration(services)
         guard BuildInfo.release.levels.upperBound > view.node.featureLevel else { return }
         let status = try view.upgradeStatus()
         guard status.isUnderObservation else { return }
         run.runAgain(after: .seconds(max(1, min(periodSeconds, Self.checkSecondsMax))))
         guard status.isDue(after: periodSeconds, hasBackup: checkBackup()), !run.isCancelled,
-            let cluster = view.node.cluster(),
-            cluster.groups.contains(where: { $0.partition == .control && $0.leader == cluster.own })
+            leadsControl(view)
         else { return }
         _ = try finalize(services, trigger: "automatic") {
             $0.isDue(after: periodSeconds, hasBackup: true) ? nil : "A node is not healthy."
         }
+    }
+
+    /// Lets the leader of the control partition record the level of migrated data directories.
+    private func completeMigration(_ services: Services) throws {
+        let node = services.view.node
+        func pending() throws -> LevelMigration? {
+            try LevelMigration(node.view().reader(.control))
+        }
+        guard (try? pending()) != nil, leadsControl(services.view) else { return }
+        try services.commands.waiting { try await node.readBarrier([.control]) }
+        guard let migration = try pending() else { return }
+        try commit(migration.command, from: migration.storedLevel, "migration", services)
+    }
+
+    private func leadsControl(_ view: ClusterView) -> Bool {
+        guard let cluster = view.node.cluster() else { return false }
+        return cluster.groups.contains { $0.partition == .control && $0.leader == cluster.own }
     }
 
     /// Raises the cluster's feature level at an operator's request.
@@ -175,17 +193,7 @@ package final class UpgradeCoordinator: Sendable {
         }
 
         let command = SetFeatureLevel(level: level, confirmedBy: status.members.map(\.id))
-        let details =
-            AuditDetail.change(from: "\(before)", to: "\(level)")
-            + [AuditDetail("version", BuildInfo.version), AuditDetail("trigger", trigger)]
-        do {
-            try AuditScope.recording(AuditEvent("cluster.feature-level", details: details)) {
-                try commands.waiting {
-                    _ = try await commands.perform(.setFeatureLevel(command), in: .control)
-                    try await node.readBarrier([.control])
-                }
-            }
-        } catch {
+        do { try commit(command, from: before, trigger, services) } catch {
             throw Self.refusal(
                 "The nodes have recorded feature level \(level) and can no longer be rolled back. "
                     + "Run `warbler cluster finalize` again, because the last step failed: "
@@ -195,6 +203,25 @@ package final class UpgradeCoordinator: Sendable {
         logger.log(.notice, "upgrade finalized", [.status: LogValue("feature level \(level)")])
         let message = "The upgrade is finalized. The previous release can no longer run."
         return .init(finalized: true, featureLevel: Int64(level.raw), message: message)
+    }
+
+    /// Commits a new level with its audit entry, and waits until this node has applied it.
+    private func commit(
+        _ command: SetFeatureLevel,
+        from before: FeatureLevel,
+        _ trigger: String,
+        _ services: Services
+    ) throws {
+        let (commands, node) = (services.commands, services.view.node)
+        let details =
+            AuditDetail.change(from: "\(before)", to: "\(command.level)")
+            + [AuditDetail("version", BuildInfo.version), AuditDetail("trigger", trigger)]
+        try AuditScope.recording(AuditEvent("cluster.feature-level", details: details)) {
+            try commands.waiting {
+                _ = try await commands.perform(.setFeatureLevel(command), in: .control)
+                try await node.readBarrier([.control])
+            }
+        }
     }
 
     /// Returns the status as soon as it meets `condition`, or at the time limit.

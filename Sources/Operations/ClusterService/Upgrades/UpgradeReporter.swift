@@ -1,6 +1,5 @@
 import Configuration
 import Homeserver
-import KeyFiles
 import Logging
 import MultiRaft
 import NodeStorage
@@ -11,17 +10,15 @@ import Primitives
 /// The source of a node's `UpgradeReport`. It keeps the feature level in the identity file up to
 /// date, and measures for how long the node has been healthy on the new release.
 struct UpgradeReporter: Sendable {
-    private let keyRings: NodeKeyRings
+    private let directory: String
     private let logger: Logger
     private var report: UpgradeReport
     private var healthyTime = HealthyTime()
 
-    init(_ keyRings: NodeKeyRings, _ configuration: Configuration, _ logger: Logger) throws {
-        self.keyRings = keyRings
+    init(_ configuration: Configuration, _ logger: Logger) throws {
+        directory = configuration.data.directory
         self.logger = logger
-        let identity = try DataDirectoryIdentity.read(in: keyRings.seal.directory)
-        // The node may have stopped between the two steps of `record`.
-        try keyRings.requireSeal(at: identity.level)
+        let identity = try DataDirectoryIdentity.read(in: directory)
         report = UpgradeReport(levels: BuildInfo.release.levels, recordedLevel: identity.level)
         report.allowsAutoFinalization = configuration.cluster.autoFinalize
     }
@@ -52,11 +49,10 @@ struct UpgradeReporter: Sendable {
     }
 
     private mutating func record(_ level: FeatureLevel) {
-        // The comparison with `recordedLevel` only saves a file read. Neither step lowers a level.
+        // The comparison with `recordedLevel` only saves a file read.
         guard level > report.recordedLevel, report.levels.contains(level) else { return }
         do {
-            try DataDirectoryIdentity.raiseLevel(to: level, in: keyRings.seal.directory)
-            try keyRings.requireSeal(at: level)
+            try DataDirectoryIdentity.raiseLevel(to: level, in: directory)
             report.recordedLevel = max(report.recordedLevel, level)
         } catch {
             logger.log(.error, "cannot record the feature level", [.reason: LogValue("\(error)")])

@@ -22,16 +22,6 @@ extension DoctorCheck {
             }.asEvidence
         },
         DoctorCheck(
-            "file-authentication",
-            .warning,
-            "No database waits for its conversion to authenticated files",
-            fix: "Restart the node, and then run `warbler keys rotate --root`."
-        ) { snapshot in
-            guard try snapshot.awaitsConversion.get() else { return nil }
-            return "The node has not restarted since the upgrade was finalized, so it cannot "
-                + "detect deliberate changes to its database files."
-        },
-        DoctorCheck(
             "key-location",
             .warning,
             "The root key is stored apart from the data",

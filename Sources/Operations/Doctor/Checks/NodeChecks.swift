@@ -41,19 +41,6 @@ extension DoctorCheck {
                 .listed(as: "These settings have changed since the node started")
         },
         DoctorCheck(
-            "upgrade-finalized",
-            .warning,
-            "All security fixes of this release are in effect",
-            fix: "Upgrade every node, and then run `warbler cluster finalize`."
-        ) { snapshot in
-            guard try snapshot.cluster.get().featureLevel < .integrations else { return nil }
-            return """
-                The upgrade from 0.9.0 is not finalized. Until then, server keys cannot be rotated \
-                and are enough to forge a sign-in, the data directory is not authenticated, and \
-                other security fixes that need a new format are inactive.
-                """
-        },
-        DoctorCheck(
             "alert-destination",
             .warning,
             "Alerts are sent to a webhook, a room or an email address",

@@ -29,7 +29,6 @@ extension DoctorSnapshot {
             certificate: configuration.flatMap { Self.readCertificate(of: $0) },
             nodeProblems: .failure(missing),
             process: .failure(missing),
-            awaitsConversion: .failure(missing),
             servedCertificate: nil,
             accounts: .failure(missing),
             cluster: .failure(missing),

@@ -38,7 +38,7 @@ extension AlertService {
                 AlertSilenceResponse($0.key, until: $0.value)
             },
             channels: AlertChannel.allCases.map { channel in
-                let isConfigured = channels(at: cluster.level).contains(channel)
+                let isConfigured = channels.contains(channel)
                 let pending =
                     isConfigured
                     ? engine.ledger.pending(for: channel, cluster.silences, now: cluster.time).count
@@ -67,12 +67,12 @@ extension AlertService {
     /// Raises a test alert, which the notifying node delivers like any other alert.
     package func raiseTest(_ view: ClusterView, _ health: Health) throws -> AlertResponse {
         let cluster = try ClusterSnapshot(view, health)
-        guard !channels(at: cluster.level).isEmpty else {
+        guard !channels.isEmpty else {
             throw AdminFailure.badArgument(
                 "No channel is configured, and the server has no owner. Run "
                     + "`warbler policy set alerts.room_members NAME`, or "
                     + "set `alerts.webhook_url` or `alerts.email_addresses` on all nodes and "
-                    + "restart them. Email also needs a finalized upgrade."
+                    + "restart them."
             )
         }
         return AlertResponse(

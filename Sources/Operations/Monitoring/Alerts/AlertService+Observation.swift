@@ -33,7 +33,7 @@ struct ClusterSnapshot: Sendable {
     init(_ view: ClusterView, _ health: Health) throws {
         let cluster = try view.health()
         let topology = view.node.topology
-        let quorum = view.node.reachableQuorum
+        let quorum = view.node.lockQueue
         let working = quorum == nil ? nil : topology.region(of: view.node.number)
         nodes = cluster.nodes.map { member in
             var node = NodeFacts(name: member.name)

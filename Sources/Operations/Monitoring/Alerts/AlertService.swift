@@ -77,16 +77,13 @@ package final class AlertService: Sendable {
         AlertRecipients(configuration, started.withLock { $0 }?.gateway)
     }
 
-    /// Returns the channels that have a recipient and exist at a feature level.
-    func channels(at level: FeatureLevel) -> Set<AlertChannel> {
+    /// Returns the channels that have a recipient.
+    var channels: Set<AlertChannel> {
         let recipients = recipients
         var channels: Set<AlertChannel> = []
         if webhook != nil { channels.insert(.webhook) }
         if !recipients.roomMembers.isEmpty { channels.insert(.room) }
-        // At a lower level, the ledger cannot record that an email has been sent.
-        if mailer != nil, !recipients.addresses.isEmpty, level >= .integrations {
-            channels.insert(.email)
-        }
+        if mailer != nil, !recipients.addresses.isEmpty { channels.insert(.email) }
         return channels
     }
 
@@ -122,7 +119,7 @@ package final class AlertService: Sendable {
         }
         // The room and email can gain a recipient at any time.
         let later: [AlertChannel] = mailer == nil ? [.room] : [.room, .email]
-        let deliveries = channels(at: .integrations).union(later).map { channel in
+        let deliveries = channels.union(later).map { channel in
             Job("alert-\(channel)", every: .seconds(1)) { [self] run in
                 deliver(to: channel, view, run)
                 if engine.withLock({ $0.channels.contains(channel) && $0.error(of: channel) != nil }
@@ -176,7 +173,7 @@ package final class AlertService: Sendable {
         let observation = observe(snapshot)
         // A degraded node may be unable to deliver the alert about itself.
         let isReady = started.withLock { $0 != nil } && !snapshot.isDegraded
-        let channels = channels(at: snapshot.level)
+        let channels = channels
         let changed = engine.withLock {
             $0.channels = channels
             return $0.step(
@@ -207,7 +204,7 @@ package final class AlertService: Sendable {
 
     private func broadcast(_ view: ClusterView) {
         let report = engine.withLock { $0.report(now: .now) }
-        view.links.broadcast(AlertGossip(report.encoded(at: view.node.featureLevel)))
+        view.links.broadcast(AlertGossip(report.withVersion()))
     }
 
     /// Sends the peers the reason why this node is about to exit, for the alert about its failure.
@@ -295,7 +292,7 @@ package final class AlertService: Sendable {
         try saved.withLock { saved in
             let ledger = engine.withLock { $0.ledger }
             guard ledger != saved else { return }
-            try view.links.seal.write(ledger.encoded(at: view.node.featureLevel), toCache: .alerts)
+            try view.links.seal.write(ledger.withVersion(), toCache: .alerts)
             saved = ledger
         }
     }

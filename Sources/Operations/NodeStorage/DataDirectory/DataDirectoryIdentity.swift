@@ -65,11 +65,12 @@ package struct DataDirectoryIdentity {
             )
         }
         guard let level = level(in: text), !release.levels.contains(level) else { return }
+        if let reason = DirectoryMigration.refusal(at: level) { throw failure(reason) }
         throw failure(
             level > release.levels.upperBound
                 ? "is at feature level \(level), but Warbler \(release.version) supports levels "
                     + "up to \(release.levels.upperBound). Nothing was changed. Start the newer "
-                    + "release again. A finalized upgrade can be undone only by restoring a backup."
+                    + "release again. A finalized upgrade cannot be undone."
                 : "is at feature level \(level), but Warbler \(release.version) needs level "
                     + "\(release.levels.lowerBound) or higher. Nothing was changed. Upgrade one "
                     + "release at a time, and run `warbler cluster finalize` after each upgrade."

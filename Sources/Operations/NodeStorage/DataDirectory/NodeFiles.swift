@@ -87,7 +87,21 @@ package struct NodeFiles: Sendable {
                     + "is mounted. To create a new server, run `warbler setup` or `warblerd --init`."
             )
         }
+        try checkSettings(configuration)
         try RebuildCheck.removeLeftovers(in: configuration.data.directory)
+    }
+
+    /// Refuses the settings that need a higher feature level than the directory has recorded.
+    private static func checkSettings(_ configuration: Configuration) throws {
+        let level = try DataDirectoryIdentity.read(in: configuration.data.directory).level
+        let refused = configuration.settingsRefused(at: level)
+        guard !refused.isEmpty else { return }
+        throw StartFailure(
+            .nodeVersion,
+            "These settings are not available at feature level \(level): "
+                + "\(refused.joined(separator: ", ")). Remove them until you have upgraded all "
+                + "nodes and run `warbler cluster finalize`."
+        )
     }
 
     /// Locks the data directory for this process. A directory that this release cannot use is
@@ -163,14 +177,13 @@ package struct NodeFiles: Sendable {
         // A node that joined received the cluster key ring from its peers and must not create one.
         let isNew = !Self.hasLog(directory) && !Self.exists(PeersFile.path(in: directory))
         if isNew, purpose != .filling {
-            // A forged level must not cause a key ring that accepts unauthenticated files.
+            // An earlier release may have initialised the directory in which the cluster is created.
             let highest = BuildInfo.release.levels.upperBound
             try DataDirectoryIdentity.raiseLevel(to: highest, in: directory)
         }
-        let level = isNew ? try DataDirectoryIdentity.read(in: directory).level : nil
-        keyRings = try NodeKeyRings(in: directory, root: root.secret, creatingAt: level)
+        keyRings = try NodeKeyRings(in: directory, root: root.secret, isNew: isNew)
         let peers = try PeersFile.read(keyRings.seal)
-        try Self.authenticateDatabases(keyRings) {
+        try FileAuthentication(keyRings, partitions: configuration.partitions.count).complete {
             infoLog(.warning, "converting \($0) to the authenticated file format")
         }
         dataKeys = try Self.dataKeys(of: keyRings.node.ring)
@@ -213,21 +226,6 @@ package struct NodeFiles: Sendable {
         if purpose == .serving { try keyRings.seal.bind(to: log) }
     }
 
-    /// Converts the closed databases of a directory that has reached feature level 2, once.
-    package static func authenticateDatabases(
-        _ keyRings: NodeKeyRings,
-        willConvert: (_ path: String) -> Void
-    ) throws {
-        guard keyRings.awaitsConversion else { return }
-        let keys = try dataKeys(of: keyRings.node.ring.authenticating(.all))
-        for name in ["log", "state", SearchIndexService.directoryName] {
-            let path = "\(keyRings.seal.directory)/\(name)"
-            willConvert(path)
-            try keys.authenticateFiles(in: path)
-        }
-        _ = try keyRings.node.change { $0.authenticating(.all) }
-    }
-
     /// Completes a root key rotation if the key provider now supplies the new key.
     package func completeRootRotation(_ configuration: Configuration) throws {
         // The environment changes only with a restart, which completes the rotation.
@@ -253,14 +251,14 @@ package struct NodeFiles: Sendable {
         }
     }
 
-    private static func dataKeys(of ring: KeyRing) throws -> DataKeyring {
+    static func dataKeys(of ring: KeyRing) throws -> DataKeyring {
         let current = ring.current(.data)
         let keyring = try current.secret.withExposedBytes { bytes in
             try DataKeyring(
                 storeID: ring.storeID,
                 keys: [current.epoch: bytes],
                 current: current.epoch,
-                authenticates: ring.authenticatedFiles == .all
+                authenticates: true
             )
         }
         for key in ring.keys where key.kind == .data && key.epoch != current.epoch {
@@ -277,7 +275,7 @@ package struct NodeFiles: Sendable {
         }
     }
 
-    private static func exists(_ path: String) -> Bool { access(path, F_OK) == 0 }
+    static func exists(_ path: String) -> Bool { access(path, F_OK) == 0 }
 
     package static func createDirectory(_ path: String) throws {
         if mkdir(path, 0o700) == 0 {
@@ -293,7 +291,7 @@ package struct NodeFiles: Sendable {
 
     /// Ensures that only one process uses the directory. The lock is released when the process
     /// exits.
-    private static func lock(_ directory: String) throws {
+    static func lock(_ directory: String) throws {
         let descriptor: Int32
         do { descriptor = try openForAppending(directory + "/lock") } catch {
             throw StartFailure(error)

@@ -45,7 +45,7 @@ extension LogRecovery where Log: KeyValueStore {
     ///
     /// - Returns: The feature level that a release needs in order to read the new snapshots.
     func retakeCorruptSnapshots() throws -> FeatureLevel {
-        var level = FeatureLevel.first
+        var level = FeatureLevel.lowest
         for partition in try partitions() where try hasCorruptSnapshot(partition) {
             var stored = try MessageLog.recover(partition, from: log, watermark: nil).log
             let usable = try appliedIndexes(of: partition).filter {

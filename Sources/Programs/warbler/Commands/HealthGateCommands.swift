@@ -63,14 +63,7 @@ struct ClusterCanStop: ParsableCommand {
         while true {
             let obstacle: String
             switch try attempt() {
-            case .response(let response):
-                if !noLease, response.leaseExpiresAt == nil {
-                    Terminal.note(
-                        "No stop lease was taken, because the upgrade from 0.9.0 is not finalized. "
-                            + "Make sure that no other node is restarted at the same time.\n"
-                    )
-                }
-                return node.show(response)
+            case .response(let response): return node.show(response)
             case .unreachable(let reason): obstacle = "The node is unreachable: \(reason)."
             case .refused(let failure):
                 guard Self.temporaryCodes.contains(failure.code),

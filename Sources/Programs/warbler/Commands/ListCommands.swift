@@ -18,14 +18,6 @@ struct ListOptions: ParsableArguments {
     @Flag(help: "Reverse the order.") var descending = false
     @Flag(help: "Print a CSV file for a spreadsheet.") var csv = false
 
-    /// Fails if a filter was given. Call it for a result of release 0.9.0, which ignores the filters.
-    func requireNoFilter(hasOtherFilter: Bool) throws {
-        guard hasOtherFilter || inactiveDays != nil else { return }
-        throw Outcome.fail(
-            "The node does not support this filter. Upgrade it first.",
-            Outcome.refused
-        )
-    }
 }
 
 struct UserList: ParsableCommand {
@@ -67,15 +59,9 @@ struct UserList: ParsableCommand {
         (request.sort, request.descending) = (sort, list.descending)
         request.inactiveDays = list.inactiveDays
         let users = try node.users(request)
-        let hasStatus = users.allSatisfy { $0.status != nil }
-        if !hasStatus {
-            try list.requireNoFilter(
-                hasOtherFilter: status != nil || role != nil || group != nil || kind != nil
-            )
-        }
         guard !list.csv else { return Terminal.show(CSVWriter.text(of: users)) }
         // The status column replaces these three.
-        let omitted = hasStatus ? ["deactivated", "locked", "suspended"] : []
+        let omitted = ["deactivated", "locked", "suspended"]
         let rows = (node.json ? [] : users).map { user in
             JSONValue.object(
                 JSONValue(encoding: user).members?.filter { !omitted.contains($0.key) } ?? []
@@ -119,9 +105,6 @@ struct RoomList: ParsableCommand {
         (request.sort, request.descending) = (sort, list.descending)
         request.inactiveDays = list.inactiveDays
         let rooms = try request.all { try node.call(\.roomList, $0) }
-        if rooms.contains(where: { $0.kind == nil }) {
-            try list.requireNoFilter(hasOtherFilter: kind != nil || withoutAdministrator)
-        }
         guard !list.csv else { return Terminal.show(CSVWriter.text(of: rooms)) }
         node.show(RoomListResponse(rooms: rooms, total: rooms.count), asText: rooms)
         if !node.json { Terminal.note(counted(rooms.count, "room") + "\n") }

@@ -173,8 +173,7 @@ struct LogAcceptLoss: ParsableCommand {
         let named = response.corrupt.map(\.lossID).joined(separator: " ")
         let signOut =
             "\nWithout --keep-sessions, this signs out all users and refuses clients until you admit "
-            + "them. If an upgrade from 0.9.0 is not finalized, it also removes their devices and "
-            + "encryption keys."
+            + "them."
         throw Outcome.fail(
             "Nothing was changed. If you have a backup, restore it with `warbler setup --restore`. "
                 + "To discard these entries permanently instead, run:\n"

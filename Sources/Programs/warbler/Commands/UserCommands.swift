@@ -51,8 +51,6 @@ struct RoleOptions: ParsableArguments {
             authentication.
             """
     ) var role: String?
-    /// The earlier spelling of `--role owner`.
-    @Flag(help: .private) var admin = false
 }
 
 /// The options that select the kind of an account.
@@ -70,12 +68,6 @@ struct KindOptions: ParsableArguments {
         )
     ) var expires: String?
 
-    /// Returns the arguments of a request.
-    func arguments(for node: NodeOptions) throws -> (UserKind?, String?) {
-        // Release 0.9.0 would ignore them and create an unrestricted account. It has no groups.
-        if kind != nil || expires != nil { _ = try node.call(\.groupList) }
-        return (kind, expires)
-    }
 }
 
 /// The option that selects the region of a new account.
@@ -87,12 +79,6 @@ struct RegionOption: ParsableArguments {
             """
     ) var region: String?
 
-    /// Returns the argument of a request.
-    func argument(for node: NodeOptions) throws -> String? {
-        // Release 0.9.0 would ignore the argument. It has no groups.
-        if region != nil { _ = try node.call(\.groupList) }
-        return region
-    }
 }
 
 struct UserCreate: ParsableCommand {
@@ -118,14 +104,13 @@ struct UserCreate: ParsableCommand {
     func run() throws {
         var request = UserCreateRequest(
             name: name,
-            admin: initial.admin,
             role: initial.role,
             displayName: displayName,
             password: try password.read(for: name),
             generatePassword: password.generatePassword
         )
-        (request.kind, request.expires) = try kind.arguments(for: node)
-        request.region = try region.argument(for: node)
+        (request.kind, request.expires) = (kind.kind, kind.expires)
+        request.region = region.region
         let response = try node.call(\.userCreate, request)
         node.show(response)
         guard !node.json, case .completed(let account) = response, let link = account.phoneLink
@@ -282,13 +267,11 @@ struct UserInvite: ParsableCommand {
     @OptionGroup var node: NodeOptions
 
     func run() throws {
-        // Release 0.9.0 would ignore these options. It has no groups.
-        if email != nil || !group.isEmpty { _ = try node.call(\.groupList) }
-        var request = UserInviteRequest(name: name, admin: initial.admin, role: initial.role)
-        (request.kind, request.expires) = try kind.arguments(for: node)
+        var request = UserInviteRequest(name: name, role: initial.role)
+        (request.kind, request.expires) = (kind.kind, kind.expires)
         (request.email, request.language) = (email, language)
         request.groups = group.isEmpty ? nil : group
-        request.region = try region.argument(for: node)
+        request.region = region.region
         let response = try node.call(\.userInvite, request)
         node.show(response)
         guard !node.json, case .completed(let invitation) = response else { return }

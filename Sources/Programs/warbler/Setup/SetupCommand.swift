@@ -165,6 +165,7 @@ struct SetupCommand: ParsableCommand {
         if installation.isRoot { try ServiceUser.createIfMissing() }
         try installation.createDirectory(installation.directory, for: .reading)
         try installation.lock()
+        try installation.migrateIfNeeded()
         try RollingUpgrade(cluster: cluster, observeSeconds: observe).run()
         let configuration = try installer.install()
         let usesCertbot = installation.isSystemWide && Certbot.isUsed(by: configuration)

@@ -124,9 +124,7 @@ extension AccountCall {
     }
 
     /// The address of My account without scheme and host.
-    package var accountPath: String {
-        basePath + (gateway.hasShortPaths ? "" : "/_matrix/client/unstable/warbler") + "/account"
-    }
+    package var accountPath: String { basePath + "/account" }
 
     /// Ends the browser session on all nodes, and returns the redirect to the login page.
     package func signOutOfConsole() async throws -> HTTPResponse {

@@ -26,16 +26,7 @@ extension AccountCall {
         }
         guard fields["keep_devices"] == nil, let factors, !factors.requiresSecondFactor
         else { return try await change(user, changes) }
-        if try gateway.reading.localIntegrations().featureLevel() >= .integrations {
-            return try await change(user, changes + [.signOutDevices])
-        }
-        // Release 0.9.0 needs two commands.
-        try await change(user, changes + factors.appPasswords.map { .removeAppPassword($0.mac) })
-        // The devices are read afterwards, when an intruder can no longer add one.
-        let devices = try await latestAccount(of: user)?.loggedInDeviceIDs() ?? []
-        guard !devices.isEmpty else { return }
-        let removal = RemoveDevices(userID: user.userID, deviceIDs: devices)
-        try await perform(.removeDevices(removal), in: partition(of: user.userID))
+        try await change(user, changes + [.signOutDevices])
     }
 
     /// Replaces the factors in one command, so that the password alone never suffices for a login.

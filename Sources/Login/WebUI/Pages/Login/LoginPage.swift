@@ -116,7 +116,9 @@ extension AccountCall {
         let hashes = [CredentialKind.loginForm, .browserSession].map {
             user.credentialHash($0, in: login.browser)
         }
-        if try await !isAuthentic(user, by: hashes) { login.user = nil }
+        if try await !IssuedCredentials(gateway.commands).hasIssued(anyOf: hashes) {
+            login.user = nil
+        }
         return login
     }
 

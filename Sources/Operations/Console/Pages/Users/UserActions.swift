@@ -51,7 +51,7 @@ extension ConsoleAction {
     } perform: { c in
         let name = try c.required("name")
         var request = UserInviteRequest(name: name, role: c["role"])
-        // The default also suits bots, and works before an upgrade is finalized.
+        // The default also suits bots.
         if c.requestedKind != .staff { request.kind = c.requestedKind }
         request.expires = c.startOfDay("expires")
         (request.email, request.language) = (c["email"], c["language"])

@@ -1,0 +1,56 @@
+import Encryption
+import KeyFiles
+import KeyValue
+import MessageLog
+import Primitives
+import RocksKeyValue
+
+/// The conversion of a data directory's files to the authenticated formats.
+///
+/// Release 0.9.0 authenticates no files. Release 0.10.0 converts the small files at the finalization
+/// of its upgrade, and the databases at the next start. Its development versions reach feature
+/// level 2 without either step. The node key ring records the progress, and each step can be
+/// repeated after an interruption.
+struct FileAuthentication {
+    private let keyRings: NodeKeyRings
+    private let partitions: Int
+
+    init(_ keyRings: NodeKeyRings, partitions: Int) {
+        self.keyRings = keyRings
+        self.partitions = partitions
+    }
+
+    /// Returns the paths of the databases, which need not exist.
+    static func databases(in directory: String) -> [String] {
+        ["log", "state", SearchIndexService.directoryName].map { "\(directory)/\($0)" }
+    }
+
+    var isComplete: Bool { keyRings.node.ring.authenticatedFiles == .all }
+
+    /// Performs the remaining steps. The databases must be closed.
+    func complete(willConvert: (_ path: String) -> Void) throws {
+        guard !isComplete else { return }
+        if keyRings.node.ring.authenticatedFiles == .nothing {
+            try authenticateWatermark()
+            try keyRings.seal.activate(for: keyRings.node.ring.authenticating(.smallFiles))
+            _ = try keyRings.node.change { $0.authenticating(.smallFiles) }
+        }
+        let keys = try NodeFiles.dataKeys(of: keyRings.node.ring)
+        for path in Self.databases(in: keyRings.seal.directory) {
+            willConvert(path)
+            try keys.authenticateFiles(in: path)
+        }
+        _ = try keyRings.node.change { $0.authenticating(.all) }
+    }
+
+    /// Writes the watermark again, which adds its MAC. The node would otherwise ignore the file, and
+    /// could not tell whether its log has lost entries.
+    private func authenticateWatermark() throws {
+        var file = try WatermarkFile(
+            path: keyRings.seal.directory + "/mark",
+            partitions: PartitionMap(count: partitions).groups.count,
+            authenticator: FileAuthenticator(keyRings.node.ring)
+        )
+        if let watermark = file.found { try file.write(watermark) }
+    }
+}

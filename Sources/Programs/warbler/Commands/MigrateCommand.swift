@@ -1,0 +1,65 @@
+import AdminProtocol
+import ArgumentParser
+import MatrixModel
+
+/// The `warbler migrate` command.
+struct MigrateCommand: ParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "migrate",
+        abstract: "Convert the data directory of a stopped node from an older release.",
+        discussion: """
+            Run this command if a node refuses to start and asks for a migration. Export a snapshot \
+            with the old release first, because that release cannot open the directory afterwards. \
+            In a cluster, stop all nodes, run the command on each, and then start them.
+
+            If the command is interrupted, run it again. Backups and snapshots need no migration.
+            """
+    )
+
+    /// The consequences of a migration.
+    static let notice = """
+        The data directory was migrated. Matrix clients stay signed in. Browser sessions have ended, \
+        and unused invitation and recovery links are invalid. After the start, run `warbler keys \
+        rotate --root`.
+        """
+
+    @Flag(help: "Report whether the directory needs a migration, and change nothing.")
+    var dryRun = false
+    @Flag(help: "Migrate although other nodes are running. They must already have been migrated.")
+    var ignorePeers = false
+    @OptionGroup var node: NodeOptions
+
+    func run() throws {
+        guard let file = node.configurationFile else {
+            throw Outcome.fail(
+                "Cannot find the node's configuration file. Pass --config FILE.",
+                Outcome.usage
+            )
+        }
+        var request = MigrationRequest()
+        (request.dryRun, request.ignorePeers) = (dryRun, ignorePeers)
+        let response: MigrationResponse
+        do { response = try OfflineNode(configurationFile: file).migrate(request) } catch let
+            problem as AdminClient.Problem
+        {
+            throw node.outcome(of: problem, at: file)
+        }
+        if node.json {
+            node.show(response)
+        } else if !response.needed {
+            Terminal.show("The data directory needs no migration.")
+        } else {
+            Terminal.show(dryRun ? "The data directory needs a migration." : Self.notice)
+        }
+    }
+}
+
+extension OfflineNode {
+    func migrate(_ request: MigrationRequest) throws -> MigrationResponse {
+        let arguments = JSONValue(encoding: request)
+        return try call(AdminRequest(command: MigrationRequest.command, arguments: arguments)) {
+            _ in
+        }
+        .decode()
+    }
+}
