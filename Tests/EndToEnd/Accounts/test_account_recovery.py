@@ -20,7 +20,6 @@ from harness.login_pages import log_in, open_my_account
 from harness.mail import MailServer
 from harness.matrix import Client
 from harness.messages import wait_for_notice
-from harness.node import Release
 from harness.oauth import App
 from harness.providers import provider_settings
 from harness.refusals import refusal
@@ -387,13 +386,6 @@ def test_recovery_of_a_compromised_account_warns_without_a_key_backup(context):
     for client in anna, ben:
         assert ("no key backup" in node.cli("user", "recover", client.user).stderr) == (client is anna)
         assert refusal(client.sync).status == 401
-
-
-def test_links_need_a_finalized_upgrade(context):
-    node = context.node(settings=SETTINGS, release=Release.PREVIOUS).start().restart_as(Release.CURRENT)
-    node.create_account("anna", PASSWORD)
-    assert "warbler cluster finalize" in node.cli("user", "recover-password", "anna", check=False).stderr
-    assert b"Ask your support team" in visit(node, f"{SERVER}/reset").page.body
 
 
 @pytest.mark.parametrize(("name", "nodes"), [("en", 3), ("de", 1), ("zh", 1)])

@@ -15,7 +15,6 @@ from harness.console import ConsoleCluster
 from harness.console_user import Administrator
 from harness.eventually import eventually
 from harness.matrix import Client
-from harness.node import Release
 from harness.push_gateway import PushGateway
 from harness.refusals import is_locked, refusal
 from harness.remote_cli import PASSWORD, PUBLIC
@@ -145,15 +144,6 @@ def test_expiry_ends_all_access_on_every_node_until_it_is_extended(context):
     node.cli("user", "edit", "erin", "--expires", LATER)
     eventually(lambda: not any(is_locked(each) for each in devices), "the sessions work again")
     gateway.wait_until(lambda _: after in gateway.events())
-
-
-def test_accounts_have_no_kind_before_the_upgrade_is_finalized(context):
-    node = context.node(settings=CLOSED, release=Release.PREVIOUS).start().restart_as(Release.CURRENT)
-    create(node, "anna")
-    assert "warbler cluster finalize" in error(node, "user.invite", name="erin", expires=LATER)
-    assert "warbler cluster finalize" in error(node, "user.edit", name="anna", kind="staff")
-    assert run(node, "user.show", name="anna")["kind"] == "other"
-    Client.login(node.restart_as(Release.PREVIOUS).port, "anna", PASSWORD)
 
 
 def test_restore_keeps_the_kind_with_less_access(context):

@@ -145,9 +145,8 @@ def test_links_of_both_releases_work_on_both_releases_during_an_upgrade(context)
     new.restart_as(Release.CURRENT)
     for name, issuer, other in (("anna", old, new), ("ben", new, old)):
         link = cli_json(issuer, "user", "invite", name)["link"]
-        assert link.startswith(f"{BASE}{PAGES}/link?")
+        assert link.startswith(f"{BASE}/invite?")
         assert f"@{name}:".encode() in redeem([issuer.port, other.port], link)
-    assert "warbler cluster finalize" in refusal(new, "invite", "carl", "--email", "carl@corp.example")
 
 
 @pytest.mark.timeout(400)

@@ -17,7 +17,7 @@ from harness.defaults import FEW
 from harness.eventually import eventually
 from harness.lemonldap import Lemonldap
 from harness.matrix import Client
-from harness.node import Release, free_port
+from harness.node import free_port
 from harness.oauth import App
 from harness.providers import PAGES, provider_settings, visit_provider
 from harness.scim import SCIM, operations, path_of, references, replace
@@ -264,12 +264,6 @@ def test_alert_fires_before_and_after_the_last_token_ends(context):
     for token in short["id"], scim.id:
         node.cli("token", "revoke", token)
     expect_alert(False)
-
-
-def test_token_needs_a_finalized_upgrade(context):
-    node = context.node(settings=FEW, release=Release.PREVIOUS).start().restart_as(Release.CURRENT)
-    node.cli("user", "create", "olga", "--role", "owner", "--generate-password")
-    assert "warbler cluster finalize" in node.cli("token", "create", "x", "--role", "scim", "--user", "olga", check=False).stderr
 
 
 def test_owner_creates_and_revokes_a_token_in_the_console(context):

@@ -118,7 +118,7 @@ def test_invitation_link_stops_working_when_it_is_replaced_or_revoked(context):
     def status(link):
         return Browser([node.port]).open(link).status
 
-    first, second = (cli_json(node, "user", "invite", "olga", *flags)["link"] for flags in (["--admin"], []))
+    first, second = (cli_json(node, "user", "invite", "olga", *flags)["link"] for flags in (["--role", "owner"], []))
     assert (status(first), status(second)) == (400, 200), "the misdirected link still makes an owner"
     (listed,) = cli_json(node, "invitation", "list")["invitations"]
     assert listed["user_id"].startswith("@olga:") and listed["role"] == "user", listed

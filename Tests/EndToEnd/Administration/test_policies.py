@@ -17,7 +17,7 @@ from harness.console_user import HOSTILE_MARKUP, Administrator
 from harness.eventually import eventually
 from harness.login_pages import open_my_account
 from harness.matrix import Client
-from harness.node import SERVER_NAME, Release, binary
+from harness.node import SERVER_NAME, binary
 from harness.raft_snapshots import await_snapshots, control_and_audit
 from harness.refusals import refusal
 from harness.remote_cli import PASSWORD, PUBLIC, RemoteUser
@@ -182,13 +182,6 @@ def test_default_in_one_file_locks_the_policy_until_it_is_pruned(context):
     old.stop()
     assert old.start().status()["security"]["mfa_required_for"] == "all"
     eventually(lambda: not _policies(other, "locked_on")[MFA], "the lock ends")
-
-
-def test_policy_is_refused_until_the_upgrade_is_finalized(context):
-    node = context.node(settings=SETTINGS, release=Release.PREVIOUS).start().restart_as(Release.CURRENT)
-    assert "finalize" in node.cli("policy", "set", MFA, "all", check=False).stderr
-    node.cli("cluster", "finalize", "--without-backup")
-    assert cli_json(node, "policy", "set", MFA, "all")["value"] == "all"
 
 
 def test_restore_keeps_the_stricter_value_of_each_security_policy(context):

@@ -167,7 +167,7 @@ def test_restore_keeps_later_role_revocations_and_is_audited(context):
     olga = RemoteUser(context, node, "olga").create_with_role("owner").log_in()
     adam = RemoteUser(context, three.nodes["b"], "adam").create_with_role("administrator").log_in()
     for name in ("founder", "stays"):
-        node.cli("user", "create", name, "--admin", "--generate-password")
+        node.cli("user", "create", name, "--role", "owner", "--generate-password")
     Client.register(node.port, "anna")
     olga.cli("user", "deactivate", "anna", "--erase", "--yes")
     moment = time.strftime("%Y-%m-%d %H:%M:%S", time.gmtime())

@@ -12,7 +12,7 @@ from harness.console_user import HOSTILE_MARKUP, Administrator
 from harness.eventually import eventually
 from harness.matrix import Client
 from harness.media import download, png, upload
-from harness.node import SERVER_NAME, Release
+from harness.node import SERVER_NAME
 from harness.refusals import refusal
 from harness.remote_cli import PUBLIC, RemoteUser
 from harness.wire import Transport
@@ -274,17 +274,6 @@ def test_member_of_a_linked_group_is_not_removed(context):
     for words in (("create", "Leads"), ("add", "Leads", "anna"), ("link", "Leads", room)):
         node.cli("group", *words)
     assert "group Leads" in node.cli("room", "remove-member", room, "anna", check=False).stderr
-
-
-def test_rooms_are_not_changed_before_the_upgrade_is_finalized(context):
-    node = context.node(settings=SETTINGS, release=Release.PREVIOUS).start().restart_as(Release.CURRENT)
-    anna, bert = _users(node, "anna", "bert")
-    room = anna.create_room(name="Sales", preset="public_chat")
-    bert.join(room)
-    for words in (("create", "New"), ("appoint", room, "bert"), ("archive", room)):
-        assert "warbler cluster finalize" in node.cli("room", *words, check=False).stderr
-    assert "warbler cluster finalize" in node.cli("user", "invite", "mona", "--role", "moderator", check=False).stderr
-    node.cli("user", "deactivate", "anna", "--erase", "--yes")
 
 
 @pytest.mark.timeout(300)

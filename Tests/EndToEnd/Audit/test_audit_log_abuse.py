@@ -43,7 +43,7 @@ def test_audit_log_records_failed_guesses_removed_devices_and_an_invited_owner(c
             body = {"devices": ["DECOY"] * 64 + [phone.device], "auth": auth}
             assert connection.request("POST", "/_matrix/client/v3/delete_devices", body).status == status
     browser = Browser([node.port])
-    browser.open(json.loads(node.cli("user", "invite", "olga", "--admin", "--json").stdout)["link"])
+    browser.open(json.loads(node.cli("user", "invite", "olga", "--role", "owner", "--json").stdout)["link"])
     browser.fill(password=PASSWORD)
     # The node hands over its failed login counts, and after the restart their minute has ended.
     node.stop()

@@ -89,7 +89,7 @@ def test_restore_keeps_the_latest_mfa_factors_app_passwords_links_and_locks(cont
     browser.fill()
     browser.post("account", do="addAppPassword", name="bot")
     node.cli("user", "link", "anna", "company", "4711")
-    invitation = json.loads(node.cli("user", "invite", "ben", "--admin", "--json").stdout)["link"]
+    invitation = json.loads(node.cli("user", "invite", "ben", "--role", "owner", "--json").stdout)["link"]
 
     def access_methods(node):
         user = json.loads(node.cli("user", "show", "anna", "--json").stdout)

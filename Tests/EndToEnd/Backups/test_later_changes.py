@@ -104,7 +104,7 @@ def _search(client, term):
     return found["search_categories"]["room_events"]["results"]
 
 
-@pytest.mark.parametrize("shape", [pytest.param("one node", marks=pytest.mark.ci), "truncated logs", "production", "level 1"])
+@pytest.mark.parametrize("shape", [pytest.param("one node", marks=pytest.mark.ci), "truncated logs", "production"])
 def test_moderation_and_revocations_outlast_a_restore(context, shape):
     if shape == "production":
         context.transport = Transport.TLS
@@ -112,7 +112,7 @@ def test_moderation_and_revocations_outlast_a_restore(context, shape):
     elif shape == "truncated logs":
         site = Site(context, testing=SHORT_SNAPSHOTS["testing"] | {"truncation_wait_seconds": 600})
     else:
-        site = Site(context, release=Release.PREVIOUS if shape == "level 1" else Release.CURRENT)
+        site = Site(context)
     anna, room = site.anna, site.room
     eve, kim, bob = (site.member(name) for name in ("eve", "kim", "bob"))
     secret, file = anna.send(room, "1", "confidential"), upload(anna, b"malware")

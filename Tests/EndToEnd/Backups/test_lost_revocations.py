@@ -64,7 +64,7 @@ def _open_my_account(node, name):
     return browser
 
 
-def _check_admission(node, anna, room, messages, is_soft=True):
+def _check_admission(node, anna, room, messages):
     """Follows "Admit the clients", and checks that neither revoked user has access at any time."""
     stolen = partial(anna.clone(node.port).get, "/_matrix/client/v3/account/whoami")
     assert refusal(stolen).status == refusal(Client.login, node.port, "bert").status == 403
@@ -73,7 +73,7 @@ def _check_admission(node, anna, room, messages, is_soft=True):
     node.cli("user", "lock", "bert")
     admit_clients(node)
     assert refusal(Client.login, node.port, "bert").errcode == "M_USER_LOCKED"
-    assert token_refusal(stolen).get("soft_logout", False) == is_soft
+    assert token_refusal(stolen)["soft_logout"]
     anna = Client.login(node.port, "anna", device=anna.device)
     assert read_messages(anna, room) == messages
     # A further start neither refuses clients nor ends the new session.
@@ -118,35 +118,18 @@ def test_restore_does_not_undo_the_revocations_that_its_source_missed(context, s
 
 
 @pytest.mark.timeout(120)
-def test_restore_at_the_first_feature_level_warns_that_it_removes_the_devices(context):
-    node = context.node(settings=FEW, release=Release.PREVIOUS).start()
-    key, file = context.scratch / "recovery", context.scratch / "snapshot"
-    prepared = _prepare(node)
-    export_snapshot(node, file, key)
-    new = context.node("new", settings=FEW)
-    assert "cannot be used" in restore(new, key, file, options=["--as-of", restore_point(), "--keep-sessions"]).stderr
-    for options in (["--dry-run"], []):
-        done = restore(new, key, file, options=options, keep_sessions=False)
-        assert done.returncode == 0 and "removes all devices" in done.stderr, done.stderr
-    _check_admission(new.start(), *prepared, is_soft=False)
-
-
-@pytest.mark.timeout(120)
-@pytest.mark.parametrize("release", [pytest.param(Release.CURRENT, marks=pytest.mark.ci), Release.PREVIOUS])
-def test_accepted_loss_does_not_undo_the_revocations_in_the_lost_entries(context, release):
-    is_finalized = release is Release.CURRENT
-    node = context.node(settings=FEW, release=release).start()
+@pytest.mark.ci
+def test_accepted_loss_does_not_undo_the_revocations_in_the_lost_entries(context):
+    node = context.node(settings=FEW).start()
     anna, room, messages = _prepare(node)
-    if is_finalized:
-        add_outgoing(node, "hook", Receiver(context), anna, anna.create_room())
+    add_outgoing(node, "hook", Receiver(context), anna, anna.create_room())
     _revoke(node.restart_as(Release.CURRENT))
     node.stop()
     _lose_entries_since_start(node.data)
     assert "signs out all users" in _accept_loss(node).stderr
-    _check_admission(node.start(), anna, room, messages, is_soft=is_finalized)
+    _check_admission(node.start(), anna, room, messages)
     assert cli_json(node, "retention", "status")["paused"]
-    if is_finalized:
-        _check_paused(node)
+    _check_paused(node)
 
 
 @pytest.mark.ci
@@ -155,7 +138,7 @@ def test_accepted_loss_revives_no_token_invitation_or_group_link(context):
     cluster = Cluster(context, 1, REMOTE_ADMIN_SETTINGS)
     node = cluster.nodes["a"]
     scim, join_token = SCIM.with_new_owner(node), cluster.token("b")
-    invitation = cli_json(node, "user", "invite", "ben", "--admin")["link"]
+    invitation = cli_json(node, "user", "invite", "ben", "--role", "owner")["link"]
     room = cli_json(node, "room", "create", "Board")["room_id"]
     node.cli("group", "create", "Board")
     node.cli("group", "link", "Board", room)
@@ -278,9 +261,8 @@ def test_name_of_a_lost_account_passes_no_access_to_another_user(context, remedy
 
 
 @pytest.mark.timeout(120)
-@pytest.mark.parametrize("release", [Release.CURRENT, Release.PREVIOUS])
-def test_browser_session_of_a_discarded_account_does_not_open_the_next_account_of_that_name(context, release):
-    node = context.node(settings=REMOTE_ADMIN_SETTINGS, release=release).start()
+def test_browser_session_of_a_discarded_account_does_not_open_the_next_account_of_that_name(context):
+    node = context.node(settings=REMOTE_ADMIN_SETTINGS).start()
     key, file = context.scratch / "recovery", context.scratch / "snapshot"
     node.cli("user", "create", "anna", input=PASSWORD + "\n")
     anna = _open_my_account(node, "anna")
@@ -291,8 +273,7 @@ def test_browser_session_of_a_discarded_account_does_not_open_the_next_account_o
     restore(new, key, file).check_returncode()
     new.start().cli("user", "create", "eve", input=PASSWORD + "\n")
     anna.ports = eve.ports = [new.port]
-    # The first feature level cannot show which account a cookie belongs to, so a restore ends all browser sessions.
-    expected = [release is Release.CURRENT, False]
+    expected = [True, False]
     assert [_is_signed_in(anna), _is_signed_in(eve)] == expected
     _open_my_account(new, "eve")
     # The new account is older than a second recovery.

@@ -134,7 +134,7 @@ def test_control_and_audit_partitions_are_repaired(context, name, number):
 def test_repair_corrects_the_cached_roles_and_ip_rules(context, repair):
     scene = Scene(context, truncation_wait_seconds=3_600 if repair == "replay" else 0)
     a, _, c = scene.nodes
-    a.cli("user", "create", "olga", "--admin", input="a long password\n")
+    a.cli("user", "create", "olga", "--role", "owner", input="a long password\n")
     if repair == "replay":
         # The other nodes keep their logs for a replica that is down.
         scene.cluster.add("d").stop()

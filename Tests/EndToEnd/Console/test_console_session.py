@@ -35,7 +35,7 @@ def _enrol(browser):
 def test_invited_owner_reaches_the_console_and_signs_out(context):
     console = ConsoleCluster(context, nodes=1)
     window = console.web.window(width=1280)
-    window.open(json.loads(console.node.cli("user", "invite", "olga", "--admin", "--json").stdout)["link"])
+    window.open(json.loads(console.node.cli("user", "invite", "olga", "--role", "owner", "--json").stdout)["link"])
     log_in(window, "Olga", PASSWORD)
     window.click("#code")
     log_in(window, totp_code(window.run("document.querySelector('code').innerText")))

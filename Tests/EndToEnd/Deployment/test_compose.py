@@ -74,7 +74,7 @@ def _secrets(project, service):
 
 
 def _check_first_owner(project, service):
-    link = _warbler(project, service, "user", "invite", "anna", "--admin")["link"]
+    link = _warbler(project, service, "user", "invite", "anna", "--role", "owner")["link"]
     assert link.startswith(f"http://localhost:{PORT}/")
     browser = Browser([PORT])
     assert browser.open(link).status == 200

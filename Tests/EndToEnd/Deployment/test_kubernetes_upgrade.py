@@ -91,6 +91,6 @@ def test_helm_halts_a_broken_release_then_upgrades_rolls_back_and_finalizes_unde
             release.exec("warbler", "cluster", "finalize", "--without-backup")
             traffic.wait_for(1_000)
             client.put(_MARKER, {"value": 7})
-        assert _status(release)["upgrade"]["feature_level"] == 3
+        assert _status(release)["upgrade"]["feature_level"] == 4
         traffic.finish()
     context.note(traffic.summary())

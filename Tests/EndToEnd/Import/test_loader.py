@@ -167,7 +167,7 @@ def test_large_message_with_excessive_nesting_does_not_prevent_the_import(contex
 
 def test_import_revokes_the_link_for_the_first_owner(context):
     source = Source(context, settings={"server": PUBLIC})
-    link = cli_json(source.node, "user", "invite", "admin", "--admin")["link"]
+    link = cli_json(source.node, "user", "invite", "admin", "--role", "owner")["link"]
     assert Browser([source.node.port]).open(link).status == 200
     source.write()
     source.node.cli(*source.words())

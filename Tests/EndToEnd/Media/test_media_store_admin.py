@@ -12,7 +12,6 @@ from harness.doctor import check_ids, finding_of, run_doctor
 from harness.eventually import eventually
 from harness.matrix import Client
 from harness.media_store import Bucket, add_store, store_status, wait_for_eviction, wait_for_offload
-from harness.node import Release
 from harness.remotes import PASSWORD, start_minio
 
 pytestmark = pytest.mark.timeout(400)
@@ -41,12 +40,9 @@ def _restart_without_space(node):
     eventually(lambda: store_status(node)["nodes"][0].get("reachable"), "the node reports", 30)
 
 
-def test_store_is_refused_until_the_upgrade_is_finalized(context):
-    node = context.node(settings=FEW, release=Release.PREVIOUS).start().restart_as(Release.CURRENT)
+def test_new_store_is_reported_with_its_cache(context):
+    node = context.node(settings=FEW).start()
     target = context.scratch / "store"
-    _refused(node, "warbler cluster finalize", *STORE, "add", str(target))
-    assert not target.exists()
-    node.cli("cluster", "finalize", "--without-backup")
     text = node.cli(*STORE, "add", str(target)).stdout
     assert f"{target} is active, with a cache of 10.0 GiB" in text and "NAME" not in text
 

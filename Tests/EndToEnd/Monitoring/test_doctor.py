@@ -27,7 +27,7 @@ from harness.doctor import (
 )
 from harness.eventually import eventually
 from harness.matrix import Client
-from harness.node import Release, binary, free_port
+from harness.node import binary, free_port
 from harness.prerequisites import program
 from harness.remote_cli import PASSWORD, PUBLIC, RemoteUser
 from harness.wire import Connection
@@ -453,17 +453,8 @@ def test_every_check_is_seeded_and_documented(context):
     report = run_doctor(context.node())
     titles = {one["id"]: one["title"] for section in SECTIONS for one in report[section]}
     assert titles == {check: title for check, (_, title) in DOCUMENTED.items()}
-    elsewhere = ["upgrade-finalized", "file-authentication", "integration-delivery", "email-server", "backup-protection", "media-store"]
+    elsewhere = ["integration-delivery", "email-server", "backup-protection", "media-store"]
     assert sorted([*NODE_SEEDS, *CLUSTER_SEEDS, *elsewhere]) == sorted(titles)
-
-
-def test_doctor_reports_inactive_security_fixes_until_the_upgrade_is_finalized(context):
-    node = context.node(settings=FEW_PARTITIONS, release=Release.PREVIOUS).start().restart_as(Release.CURRENT)
-    assert "warbler cluster finalize" in finding_of(run_doctor(node), "upgrade-finalized")["fix"]
-    node.cli("cluster", "finalize", "--without-backup")
-    report = run_doctor(node)
-    assert "upgrade-finalized" in check_ids(report, "passed")
-    assert "has not restarted" in finding_of(report, "file-authentication")["evidence"]
 
 
 @pytest.mark.timeout(1200)

@@ -103,7 +103,6 @@ def test_settings_show_origins_and_differences_but_no_secrets(context):
     }  # fmt: skip
     assert seen["keys.command"]["differences"] == [{"node": "b", "value": '"[hidden]"'}]
     assert not seen["logging.level"]["shared"] and not seen["calls.turn_shared_secret"]["differences"]
-    # A changed default is sent with its value of release 0.9.0, which only that release may see.
     assert not seen["passwords.max_concurrent_hashes"]["differences"] and "former_defaults" not in seen
     assert "hunter2" not in json.dumps([own, seen])
     assert cluster.status(first)["config_differences"] == ["server.presence is true on this node and false on b"]

@@ -16,7 +16,7 @@ from harness.http_proxy import HTTPProxy
 from harness.login_pages import press
 from harness.mail import PASSWORD, SENDER, MailServer
 from harness.matrix import Client
-from harness.node import NotReady, Release, free_port
+from harness.node import NotReady, free_port
 from harness.remote_cli import PUBLIC
 from harness.wire import Transport
 
@@ -175,18 +175,6 @@ def test_alerts_reach_the_owners_and_the_status_without_a_configured_recipient(c
 def _texts(user):
     rooms = user.sync().get("rooms", {}).get("join", {}).values()
     return [event["content"].get("body", "") for room in rooms for event in room["timeline"]["events"]]
-
-
-def test_alerts_are_emailed_once_the_upgrade_is_finalized(context):
-    mail = MailServer(context)
-    node = context.node(settings={"partitions": {"count": 1}}, release=Release.PREVIOUS).start()
-    node.settings = _alerting(mail, ANNA)
-    node.write_config()
-    node.restart_as(Release.CURRENT)
-    eventually(lambda: alert_list(node)["alerts"], "an alert fires")
-    assert not _email_channel(node)["configured"] and not mail.attempts
-    node.cli("cluster", "finalize", "--without-backup")
-    mail.wait_for(ANNA)
 
 
 @pytest.mark.timeout(300)

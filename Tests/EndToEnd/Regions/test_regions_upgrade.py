@@ -1,4 +1,4 @@
-"""The upgrade of a cluster with regions from release 0.9.0. WARBLER_PREVIOUS_BIN selects that release's real programs."""
+"""The upgrade of a cluster with regions from the previous release. WARBLER_PREVIOUS_BIN selects its programs."""
 
 import pytest
 
@@ -27,7 +27,7 @@ def check_to_device_message(sender, recipient):
 
 
 @pytest.mark.timeout(900)
-def test_regions_are_upgraded_node_by_node_and_get_accounts_only_after_finalization(context):
+def test_regions_are_upgraded_node_by_node(context):
     cluster = LabelledCluster(context, ["eu"] * 3 + ["asia"] * 3, {"partitions": {"count": 4}}, release=Release.PREVIOUS)
     cluster.place("eu", "zone")
     eu, asia, last = (cluster.nodes[name] for name in "adf")
@@ -41,8 +41,6 @@ def test_regions_are_upgraded_node_by_node_and_get_accounts_only_after_finalizat
         # The last node still runs the previous release, which must find the account.
         check_to_device_message(users[-1], Client.login(last.port, users[-1].user))
         traffic.wait_for(5)
-    refused = asia.cli("user", "create", "early", "--region", "asia", "--generate-password", check=False)
-    assert refused.returncode == 1 and "warbler cluster finalize" in " ".join(refused.stderr.split()), refused
     replace(asia, Release.PREVIOUS)
     asia.cli("rebuild", timeout=180)
     Client.login(asia.port, "during-d").join(traffic.rooms[0])
@@ -50,14 +48,14 @@ def test_regions_are_upgraded_node_by_node_and_get_accounts_only_after_finalizat
     assert not traffic.failures
     # Without a load balancer, the clients repeat their requests until their own node is back.
     replace(last, Release.CURRENT)
-    wait_for_upgrade(cluster, state="pending", feature_level=1)
+    wait_for_upgrade(cluster, state="pending", feature_level=2)
     users.append(Client.register(asia.port, "pending"))
 
     eu.cli("cluster", "finalize", "--without-backup")
-    wait_for_upgrade(cluster, state="none", feature_level=2)
+    wait_for_upgrade(cluster, state="none", feature_level=3)
     after = Client.register(asia.port, "after")
     assert account_region(eu, "after") == "asia"
-    assert {account_region(eu, user.user) for user in users} == {"eu"}
+    assert account_region(eu, "before") == account_region(eu, "pending") == "asia"
     after.join(traffic.rooms[0])
     assert media.download(after, file) == b"before the upgrade"
     check_to_device_message(after, users[0])

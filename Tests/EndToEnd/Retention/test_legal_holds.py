@@ -14,7 +14,6 @@ from harness.cluster import Cluster
 from harness.eventually import eventually
 from harness.matrix import Client, Refused
 from harness.messages import post_file, redact
-from harness.node import Release
 from harness.raft_snapshots import await_snapshots
 from harness.remote_cli import PUBLIC, RemoteUser
 from harness.retention import DEFERRED, RETENTION_SETTINGS, exported_events
@@ -313,16 +312,12 @@ def test_erasure_of_a_non_member_keeps_only_the_held_files(context, tmp_path, ha
     eventually(lambda: not stored(new), "the files are removed after the hold is lifted", 90)
 
 
-def test_held_file_defers_the_erasure_of_a_non_member_until_the_upgrade_is_finalized(context, tmp_path):
-    node = context.node(settings=SETTINGS, release=Release.PREVIOUS).start()
+def test_held_file_outlasts_the_erasure_of_a_non_member_without_deferring_it(context, tmp_path):
+    node = context.node(settings=SETTINGS).start()
     anna, bert = (Client.register(node.port, name) for name in ("anna", "bert"))
     room, uri = anna.create_room(), "mxc://" + media.upload(bert, b"evidence")
     node.cli("hold", "place", room)
     anna.send(room, "1", uri)
-    node.restart_as(Release.CURRENT)
-    erase = ("user", "deactivate", "bert", "--erase", "--yes")
-    assert cli_json(node, *erase)["erasure"] == DEFERRED
-    node.cli("cluster", "finalize", "--without-backup")
-    assert cli_json(node, *erase)["erasure"] != DEFERRED
+    assert cli_json(node, "user", "deactivate", "bert", "--erase", "--yes")["erasure"] != DEFERRED
     node.cli("hold", "export", room, str(tmp_path / "held"))
     assert (tmp_path / "held/files" / uri[-24:]).read_bytes() == b"evidence"

@@ -260,7 +260,7 @@ def test_every_attack_is_detected_audited_and_answered(context, response):
     else:
         login_response, spraying_response = response, "alert" if response == "alert" else "throttle"
         site = Site(context, dict.fromkeys(DETECTION_KINDS, response) | {"password_spraying": spraying_response})
-    site.nodes[0].cli("user", "create", "founder", "--admin", input=PASSWORD + "\n")
+    site.nodes[0].cli("user", "create", "founder", "--role", "owner", input=PASSWORD + "\n")
     attack_by_guessing(site, login_response)
     attack_by_spraying(site, spraying_response)
     for attack in (
@@ -291,7 +291,7 @@ def test_every_way_to_read_history_counts_as_bulk_reading(context):
 @pytest.mark.timeout(200)
 def test_harmless_lookalikes_and_the_first_owner_raise_nothing(context):
     site = Site(context, None)
-    site.nodes[0].cli("user", "create", "founder", "--admin", input=PASSWORD + "\n")
+    site.nodes[0].cli("user", "create", "founder", "--role", "owner", input=PASSWORD + "\n")
     founder = RemoteUser(context, site.nodes[0], "founder").log_in()
     traveller, dual_stack, robbed = (site.register(name) for name in ("traveller", "dual", "robbed"))
     founder.cli("role", "assign", "dual", "moderator")
@@ -376,7 +376,7 @@ def test_baseline_survives_a_restart_and_can_be_switched_off_and_erased(context,
 def test_command_at_an_unusual_hour_is_detected(context):
     day = 16
     site = Site(context, {"privileged_action": "alert"}, detection_day_seconds=day)
-    site.nodes[0].cli("user", "create", "founder", "--admin", input=PASSWORD + "\n")
+    site.nodes[0].cli("user", "create", "founder", "--role", "owner", input=PASSWORD + "\n")
     founder = RemoteUser(context, site.nodes[0], "founder").log_in()
     site.register("anna")
 
@@ -442,7 +442,7 @@ def test_logins_of_one_account_do_not_hide_spraying_from_many_networks(context):
 @pytest.mark.timeout(300)
 def test_new_administrator_who_creates_a_token_is_detected_and_cannot_dismiss_the_detection(context):
     site = Site(context, None)
-    site.nodes[0].cli("user", "create", "founder", "--admin", input=PASSWORD + "\n")
+    site.nodes[0].cli("user", "create", "founder", "--role", "owner", input=PASSWORD + "\n")
     founder = RemoteUser(context, site.nodes[0], "founder").log_in()
     intruder = RemoteUser(context, site.nodes[0], "intruder").create_with_role("administrator").log_in()
     intruder.cli("token", "create", "backdoor", "--role", "administrator", "--lifetime", "1d")

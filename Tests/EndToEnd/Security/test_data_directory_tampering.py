@@ -11,9 +11,9 @@ from harness.cluster import Cluster
 from harness.defaults import FEW
 from harness.eventually import eventually
 from harness.file_encryption import HEADER_BYTES
+from harness.fixtures import migrate, saved_node
 from harness.matrix import Client
-from harness.messages import read_messages
-from harness.node import NotReady, Release, free_port
+from harness.node import NotReady, free_port
 
 #: The generator polynomial of CRC-32C. Adding it to any five bytes leaves their checksum valid.
 INVISIBLE_CHANGE = bytes.fromhex("f176ec0501")
@@ -57,7 +57,9 @@ def test_planted_peers_file_is_refused_even_without_the_seal(context):
     for name in ("seal", "keys/SEAL"):
         (node.data / name).unlink()
     identity = node.data / "identity"
-    identity.write_text(identity.read_text().replace("level 2", "level 1"))
+    identity.write_text(identity.read_text().replace("level 3", "level 1"))
+    assert "E-NODE-TAMPERED" in migrate(node, "--ignore-peers", check=False).stderr
+    identity.write_text(identity.read_text().replace("level 1", "level 2"))
     _assert_refused(node, "E-NODE-TAMPERED")
 
 
@@ -115,7 +117,8 @@ def test_emptied_directory_with_a_forged_level_gets_no_key_ring_without_checks(c
     for name in ("mark", "seal"):
         (node.data / name).unlink()
     identity = node.data / "identity"
-    identity.write_text(identity.read_text().replace("level 2", "level 1"))
+    identity.write_text(identity.read_text().replace("level 3", "level 1"))
+    migrate(node)
     node.start()
     node.stop()
     assert _versions(node) == {2}
@@ -171,28 +174,15 @@ def test_changed_audit_spool_is_reported_and_not_recorded(context, attack):
     assert not lines(node, "user.deactivate")
 
 
-def test_files_keep_their_format_until_finalization_and_are_then_converted(context):
-    node = context.node(settings=FEW, release=Release.PREVIOUS).start()
-    anna = Client.register(node.port, "anna")
-    room = anna.create_room()
-    for number, release in enumerate((Release.CURRENT, Release.PREVIOUS, Release.CURRENT)):
-        anna.close()
-        node.restart_as(release)
-        anna.send(room, f"t{number}", "hello")
-    messages = read_messages(anna, room)
-    anna.close()
-    assert not (node.data / "seal").exists()
-    node.cli("cluster", "finalize", "--without-backup")
-    assert "file-authentication" in node.cli("doctor", check=False).stdout
-    node.kill()
+def test_migrated_directory_accepts_no_file_of_the_old_format(context):
+    node, _ = saved_node(context, "0.9.0")
     assert _versions(node) == {1}
     unauthenticated = write_ahead.largest(node)[0].read_bytes()
+    migrate(node)
+    assert _versions(node) == {2}
     _plant_peers(node)
     _assert_refused(node, "E-NODE-TAMPERED")
     (node.data / "peers").unlink()
-    node.start()
-    assert read_messages(anna, room) == messages
-    node.stop()
-    assert _versions(node) == {2}
+    node.start().stop()
     (node.data / "log" / "999999.log").write_bytes(unauthenticated)
     _assert_refused(node, "replaced by an older copy")

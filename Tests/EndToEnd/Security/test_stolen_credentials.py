@@ -175,7 +175,7 @@ def test_unattended_browser_allows_no_changes_after_15_minutes_and_no_logins_aft
 @pytest.mark.timeout(120)
 def test_administrator_without_mfa_cannot_log_in_by_password_and_is_listed(context):
     node = context.node(settings=SETTINGS).start()
-    node.cli("user", "create", "anna", "--admin", "--json", input=PASSWORD + "\n")
+    node.cli("user", "create", "anna", "--role", "owner", "--json", input=PASSWORD + "\n")
     assert log_in_device(node.port, "THIEF").status == 403
     assert "@anna:" in node.cli("user", "list", "--without-mfa", "--json").stdout
     _set_up_totp(browser_after_password([node.port]))

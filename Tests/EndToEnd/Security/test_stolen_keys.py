@@ -15,7 +15,6 @@ from harness.corruption import flip_bit_in_file
 from harness.eventually import eventually
 from harness.log_tools import run_log_command, verify_log
 from harness.matrix import Client, Refused
-from harness.node import Release
 from harness.push_gateway import PushGateway
 from harness.remote_cli import PASSWORD, PREFIX, PUBLIC, RemoteUser, recovery_codes_on, totp_code
 from harness.thief import Thief
@@ -73,7 +72,7 @@ def _accepted_forgeries(thief, node, olga):
         process.kill()
     port, keys = node.port, thief.token_key
     # The disk holds all fields of an invitation.
-    invitation = _json(node, "user", "invite", "ben", "--admin")["link"].partition("token=")[2]
+    invitation = _json(node, "user", "invite", "ben", "--role", "owner")["link"].partition("token=")[2]
     # The thief has guessed the password, and claims to have presented the second factor too.
     browser, forms = _enter_password([port], "olga"), keys.derive("login-form")
     payload = bytearray(forms.open(_form(browser)))
@@ -102,14 +101,9 @@ def test_disk_of_a_removed_node_cannot_sign_in_as_a_later_owner(context):
 
 
 @pytest.mark.ci
-def test_forged_credentials_are_refused_once_the_upgrade_is_finalized(context):
-    node = context.node(settings=SETTINGS, release=Release.PREVIOUS).start()
-    node.restart_as(Release.CURRENT)
+def test_forged_credentials_are_refused(context):
+    node = context.node(settings=SETTINGS).start()
     thief, olga = _steal(context, node), RemoteUser(context, node, "olga").create_with_role("owner")
-    # The previous release stores no hashes. This also proves that the forgeries are well-formed.
-    accepted = _accepted_forgeries(thief, node, olga)
-    assert all(accepted.values()), accepted
-    node.cli("cluster", "finalize", "--without-backup")
     accepted = _accepted_forgeries(thief, node, olga)
     assert not any(accepted.values()), accepted
     assert not thief.can_sign_in(node.port, olga.user)

@@ -43,7 +43,7 @@ def test_older_release_stops_at_a_newer_log_entry_and_the_new_release_resumes(co
 
         # Without this edit, the identity file would stop the older release before it reads the log.
         identity = last.data / "identity"
-        identity.write_text(identity.read_text().replace("level 3", "level 2"))
+        identity.write_text(identity.read_text().replace("level 4", "level 3"))
         last.release = Release.CURRENT
         with pytest.raises(NotReady) as stopped:
             last.start()

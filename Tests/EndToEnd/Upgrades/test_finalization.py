@@ -15,6 +15,7 @@ from harness.corruption import await_repair, corrupt_snapshot
 from harness.defaults import FEW
 from harness.directories import directory_contents
 from harness.eventually import eventually
+from harness.fixtures import recorded_level
 from harness.matrix import Client
 from harness.messages import read_messages
 from harness.node import NotReady, Release
@@ -40,7 +41,7 @@ def _upgrade_all(cluster):
 
 
 def _recorded_levels(cluster):
-    return [int((node.data / "identity").read_text().split("\nlevel ")[1]) for node in cluster.nodes.values()]
+    return [recorded_level(node) for node in cluster.nodes.values()]
 
 
 def _finalize(node, *flags):
@@ -62,7 +63,7 @@ def _assert_not_finalized_when_due(cluster):
     """Observes the cluster for long enough that an automatic finalization would have happened."""
     end = time.monotonic() + 3 * AUTO_SECONDS
     while time.monotonic() < end:
-        assert set(_recorded_levels(cluster)) == {2}
+        assert set(_recorded_levels(cluster)) == {3}
         time.sleep(0.2)
 
 
@@ -71,7 +72,7 @@ def test_finalization_needs_the_new_release_everywhere_and_a_backup(context):
     cluster = Cluster(context, 3, FEW)
     a, b, c = cluster.nodes.values()
     assert cluster.status()["upgrade"] == {
-        "state": "none", "feature_level": 2, "available_level": 2, "snapshots_paused": False,
+        "state": "none", "feature_level": 3, "available_level": 3, "snapshots_paused": False,
     }  # fmt: skip
     assert "nothing to finalize" in a.cli("cluster", "finalize").stdout
 
@@ -79,29 +80,29 @@ def test_finalization_needs_the_new_release_everywhere_and_a_backup(context):
         node.restart_as(Release.NEXT)
     # A node of the old release shows the same state and gives the same refusal.
     for node in (a, c):
-        _await_upgrade(cluster, node, state="mixed", available_level=2, snapshots_paused=True, rollback_possible=True)
+        _await_upgrade(cluster, node, state="mixed", available_level=3, snapshots_paused=True, rollback_possible=True)
         cluster.wait_until(lambda seen: [each.get("version") for each in seen["nodes"]] == ["0.11.1-test"] * 2 + ["0.11.0"], node)
         assert "Node c still runs version 0.11.0" in _refusal(node, "--without-backup")
     assert "snapshots and log truncation are paused" in c.cli("cluster", "status").stdout
 
     c.restart_as(Release.NEXT)
-    _await_upgrade(cluster, state="pending", feature_level=2, available_level=3)
+    _await_upgrade(cluster, state="pending", feature_level=3, available_level=4)
     _await_blocker(cluster, "No backup is up to date")
     assert "warbler cluster finalize" in cluster.status()["next_step"]
     assert "--without-backup" in _refusal(b)
-    assert _recorded_levels(cluster) == [2, 2, 2] and a.metric("warbler_feature_level") == 2
+    assert _recorded_levels(cluster) == [3, 3, 3] and a.metric("warbler_feature_level") == 3
 
     _back_up(context, a)
     assert 86_000 < cluster.status()["upgrade"]["auto_finalize_in_seconds"] <= 86_400
     result = _finalize(b)
-    assert (result["finalized"], result["feature_level"]) == (True, 3)
-    assert _recorded_levels(cluster) == [3, 3, 3]
+    assert (result["finalized"], result["feature_level"]) == (True, 4)
+    assert _recorded_levels(cluster) == [4, 4, 4]
     for node in (a, b, c):
-        _await_upgrade(cluster, node, state="none", feature_level=3, snapshots_paused=False)
-        assert node.metric("warbler_feature_level") == 3
+        _await_upgrade(cluster, node, state="none", feature_level=4, snapshots_paused=False)
+        assert node.metric("warbler_feature_level") == 4
     assert not _finalize(c)["finalized"]
 
-    line(a, "cluster.feature-level", before="2", after="3", version="0.11.1-test", trigger="command")
+    line(a, "cluster.feature-level", before="3", after="4", version="0.11.1-test", trigger="command")
     assert len(lines(a, "cluster.feature-level")) == 1
     line(a, "cluster.finalize", outcome="failed", code="E-CLUSTER-UPGRADE", arg_without_backup="true")
     line(a, "cluster.finalize", outcome="succeeded")
@@ -111,7 +112,7 @@ def test_finalization_needs_the_new_release_everywhere_and_a_backup(context):
     cluster.release = Release.NEXT
     d = cluster.make("d")
     assert cluster.join(d, cluster.token("d")).returncode == 0
-    assert (d.data / "identity").read_text().endswith("\nlevel 3\n")
+    assert (d.data / "identity").read_text().endswith("\nlevel 4\n")
 
 
 @pytest.mark.timeout(300)
@@ -124,20 +125,20 @@ def test_every_node_must_record_the_level_and_then_refuses_the_old_release(conte
     b.stop()
     _await_blocker(cluster, "Node b is down")
     assert "warbler cluster remove b" in _refusal(a, "--without-backup")
-    assert _recorded_levels(cluster) == [2, 2]
+    assert _recorded_levels(cluster) == [3, 3]
 
     # Node b cannot write its identity file, so the first phase remains incomplete.
     (b.data / "identity.part").mkdir()
     b.start()
     _await_blocker(cluster, "No backup is up to date")
-    assert "Node b did not record feature level 3" in _refusal(a, "--without-backup")
-    assert _recorded_levels(cluster) == [3, 2]
-    _await_upgrade(cluster, state="pending", feature_level=2, rollback_possible=False)
+    assert "Node b did not record feature level 4" in _refusal(a, "--without-backup")
+    assert _recorded_levels(cluster) == [4, 3]
+    _await_upgrade(cluster, state="pending", feature_level=3, rollback_possible=False)
     assert "finalization is incomplete" in cluster.status()["next_step"]
 
     (b.data / "identity.part").rmdir()
     assert _finalize(a, "--without-backup")["finalized"]
-    assert _recorded_levels(cluster) == [3, 3]
+    assert _recorded_levels(cluster) == [4, 4]
 
     b.stop()
     b.release = Release.CURRENT
@@ -145,7 +146,7 @@ def test_every_node_must_record_the_level_and_then_refuses_the_old_release(conte
     b.launch()
     assert b.wait_exit() == 78 and "E-NODE-VERSION" in b.log_tail(), b.log_tail()
     for done in (b.offline("log.verify"), b.offline("rebuild"), cluster.join(b, cluster.token("c"))):
-        assert done.returncode == 78 and "is at feature level 3" in done.stderr, done.stdout + done.stderr
+        assert done.returncode == 78 and "is at feature level 4" in done.stderr, done.stdout + done.stderr
     assert directory_contents(b.data) == before
     b.release = Release.NEXT
     b.start()
@@ -160,7 +161,7 @@ def test_single_node_finalizes_by_itself_only_with_a_backup(context):
     _assert_not_finalized_when_due(cluster)
 
     _back_up(context, node)
-    _await_upgrade(cluster, state="none", feature_level=3)
+    _await_upgrade(cluster, state="none", feature_level=4)
     line(node, "cluster.feature-level", trigger="automatic")
 
 
@@ -180,10 +181,10 @@ def test_one_node_switches_automatic_finalization_off_and_a_restart_resets_the_w
     c.stop()
     restarted = time.monotonic()
     c.start()
-    eventually(lambda: 3 in _recorded_levels(cluster), "the finalization begins")
+    eventually(lambda: 4 in _recorded_levels(cluster), "the finalization begins")
     assert time.monotonic() - restarted > AUTO_SECONDS
-    _await_upgrade(cluster, state="none", feature_level=3)
-    assert _recorded_levels(cluster) == [3, 3, 3]
+    _await_upgrade(cluster, state="none", feature_level=4)
+    assert _recorded_levels(cluster) == [4, 4, 4]
 
 
 @pytest.mark.timeout(300)
@@ -196,7 +197,7 @@ def test_console_follows_an_upgrade_in_every_language(context):
         eventually(lambda: window.text, f"the page shows {texts}", until=lambda seen: all(text in seen for text in texts))
 
     window = console.window(owner, "cluster")
-    shows(window, "Feature level 2")
+    shows(window, "Feature level 3")
     b.restart_as(Release.NEXT)
     shows(window, "The nodes run different versions", "log truncation are paused", "still runs version 0.11.0")
     console.look(window, "upgrade-mixed")
@@ -213,7 +214,7 @@ def test_console_follows_an_upgrade_in_every_language(context):
 
     _finalize(a)
     window = console.window(owner, "cluster")
-    shows(window, "Feature level 3")
+    shows(window, "Feature level 4")
     assert "Upgrade in progress" not in window.text
     line(a, "cluster.feature-level")
     window.open(f"{CONSOLE}/audit")
@@ -275,4 +276,4 @@ def test_log_repair_that_needs_the_new_row_layout_ends_the_rollback(context):
         node.start()
     node.release = Release.NEXT
     assert read_messages(anna.clone(node.start().port), room) == messages
-    assert json.loads(node.cli("cluster", "status", "--json").stdout)["upgrade"]["feature_level"] == 3
+    assert json.loads(node.cli("cluster", "status", "--json").stdout)["upgrade"]["feature_level"] == 4

@@ -3,46 +3,30 @@
 import json
 import os
 import subprocess
-from pathlib import Path
 
 import pytest
 
 from harness import media, webhooks
 from harness.admin_commands import cli_json
-from harness.api_snapshot import normalize
 from harness.audit_log import audit
 from harness.backups import restore
 from harness.clock import ahead
+from harness.fixtures import FIXTURES, check_responses, contains, migrate, node_on, recorded_level, unpack
 from harness.matrix import Client
+from harness.messages import read_messages
 from harness.node import Release, binary
 
 API = "/_matrix/client/v3"
-FIXTURES = Path(__file__).resolve().parents[2] / "Support/Fixtures"
-VERSIONS = sorted({"0.9.0", *(path.name.removesuffix(".tar.xz") for path in FIXTURES.glob("*.tar.xz"))})
+#: The fixtures that the CI tier opens.
+RELEASES = ("0.9.0", "0.10.0")
+#: The fixtures whose data directories have feature level 1.
+NEED_MIGRATION = ("0.9.0", "0.10.0-pending")
+NAMES = sorted(
+    {*RELEASES, *NEED_MIGRATION, "0.10.0-15ecfe9e", "0.10.0-8b5feb7c", "0.10.0-finalized"}
+    | {path.name.removesuffix(".tar.xz") for path in FIXTURES.glob("*.tar.xz") if "-cluster" not in path.name}
+)
 SOURCES = ("data", "backup", "snapshot")
 YEAR_SECONDS = 365 * 86_400
-
-
-def _contains(actual, expected, is_ordered=False):
-    """Returns whether a response has all recorded values. A later release may add fields and reorder state events."""
-    if isinstance(expected, dict):
-        return isinstance(actual, dict) and all(
-            name in actual and _contains(actual[name], value, name == "chunk") for name, value in expected.items()
-        )
-    if isinstance(expected, list) and isinstance(actual, list) and len(actual) == len(expected):
-        if is_ordered:
-            return all(map(_contains, actual, expected))
-        return all(any(_contains(one, wanted) for one in actual) for wanted in expected)
-    return actual == expected
-
-
-def _check_responses(node, records):
-    with node.connect() as connection:
-        for record in records:
-            response = connection.request(*record["request"], token=record["token"])
-            assert response.status == record["status"], (record["request"], response.body)
-            if response.status == 200:
-                assert _contains(json.loads(normalize(response.body)), record["response"]), (record, response.body)
 
 
 def _check_audit_log(node, checkpoint):
@@ -55,28 +39,28 @@ def _check_audit_log(node, checkpoint):
 
 
 def _check_fixture(context, version, source, release=Release.CURRENT):
-    saved = context.scratch / "saved"
-    saved.mkdir()
-    subprocess.run(["tar", "-xmJf", FIXTURES / f"{version}.tar.xz", "--no-same-owner", "-C", saved], check=True)
-    expected = json.loads((saved / "expected.json").read_text())
-    node = context.node(settings=expected["settings"], data=saved / "data" if source == "data" else None)
+    saved, expected = unpack(context, version)
     if source == "data":
-        node.write_key((saved / "root.key").read_text().strip())
+        node = node_on(context, "node", saved, expected)
+        if version in NEED_MIGRATION:
+            migrate(node)
     else:
+        node = context.node(settings=expected["settings"])
         done = restore(node, saved / "recovery", saved / source)
         assert done.returncode == 0, done.stderr
     node.start()
+    assert recorded_level(node) == cli_json(node, "cluster", "status")["upgrade"]["feature_level"] >= 2
     if release is Release.NEXT:
         # An upgrade cannot skip a feature level.
         node.cli("cluster", "finalize", "--without-backup")
         node.restart_as(release)
 
-    _check_responses(node, expected["responses"])
+    check_responses(node, expected["responses"])
     author, reader = (Client(node.port, **expected[name]) for name in ("author", "reader"))
     for file, digest in expected["files"].items():
         assert media.digest(media.download(reader, file)) == digest
     for command, output in {"role list": expected["roles"], **expected.get("commands", {})}.items():
-        assert _contains(cli_json(node, *command.split()), output), command
+        assert contains(cli_json(node, *command.split()), output), command
     _check_audit_log(node, saved / "audit-checkpoint")
     assert reader.sync()["to_device"]["events"] == expected["to_device"]
 
@@ -98,21 +82,35 @@ def _check_fixture(context, version, source, release=Release.CURRENT):
     node.stop()
 
 
-@pytest.mark.ci
 @pytest.mark.parametrize("source", SOURCES)
-@pytest.mark.parametrize("version", VERSIONS)
+@pytest.mark.parametrize(
+    "version", [pytest.param(name, marks=[pytest.mark.ci] if name in RELEASES else []) for name in NAMES]
+)
 def test_saved_release_is_readable(context, version, source):
     _check_fixture(context, version, source)
 
 
 @pytest.mark.parametrize("source", SOURCES)
 def test_next_release_converts_the_newest_saved_release(context, source):
-    _check_fixture(context, max(VERSIONS, key=lambda one: [*map(int, one.split("."))]), source, Release.NEXT)
+    newest = max((name for name in NAMES if "-" not in name), key=lambda name: [*map(int, name.split("."))])
+    _check_fixture(context, newest, source, Release.NEXT)
+
+
+def test_restore_to_a_time_before_the_finalization_keeps_the_level(context):
+    saved, expected = unpack(context, "0.10.0-finalized")
+    node = context.node(settings=expected["settings"])
+    done = restore(node, saved / "recovery", saved / "backup", moment=expected["before_upgrade"])
+    assert done.returncode == 0, done.stderr
+    assert recorded_level(node) == 2
+    bodies = json.dumps(read_messages(Client(node.start().port, **expected["reader"]), expected["room"]))
+    assert "in-snapshot" in bodies and "in-log: " not in bodies
+    _check_audit_log(node, saved / "audit-checkpoint")
+    node.cli("rebuild")
 
 
 @pytest.mark.parametrize("years", (-2, 20))
 @pytest.mark.parametrize("source", SOURCES)
-@pytest.mark.parametrize("version", VERSIONS)
+@pytest.mark.parametrize("version", RELEASES)
 def test_fixtures_do_not_depend_on_the_date(context, version, source, years):
     # The environment also reaches the restore and the CLI.
     os.environ.update(assignment.split("=", 1) for assignment in ahead(context, years * YEAR_SECONDS)[1:])

@@ -35,9 +35,9 @@ def _replace(node, release):
 
 
 def _finalize(cluster, *flags):
-    wait_for_upgrade(cluster, state="pending", feature_level=2)
+    wait_for_upgrade(cluster, state="pending", feature_level=3)
     assert json.loads(cluster.running()[0].cli("cluster", "finalize", *flags, "--json").stdout)["finalized"]
-    wait_for_upgrade(cluster, state="none", feature_level=3, snapshots_paused=False)
+    wait_for_upgrade(cluster, state="none", feature_level=4, snapshots_paused=False)
 
 
 def _check_marker_is_refused(client, node):
@@ -71,7 +71,7 @@ def _upgrade_all(cluster, traffic):
         _replace(node, Release.NEXT)
         snapshots[node] = _snapshots(node)
         state = "pending" if len(snapshots) == len(cluster.nodes) else "mixed"
-        wait_for_upgrade(cluster, state=state, feature_level=2, snapshots_paused=True)
+        wait_for_upgrade(cluster, state=state, feature_level=3, snapshots_paused=True)
         _check_marker_is_refused(traffic.clients[0], node)
         traffic.wait_for(2 * SNAPSHOT_INTERVAL_SECONDS * RATE)
         assert {one: _snapshots(one) for one in snapshots} == snapshots
@@ -104,7 +104,7 @@ def test_upgrade_rollback_and_finalization_do_not_disturb_clients(context):
         _upgrade_all(cluster, traffic)
         for node in reversed(cluster.running()):
             _replace(node, Release.CURRENT)
-        wait_for_upgrade(cluster, state="none", feature_level=2, snapshots_paused=False)
+        wait_for_upgrade(cluster, state="none", feature_level=3, snapshots_paused=False)
         _wait_for_truncation(cluster)
 
         _upgrade_all(cluster, traffic)
@@ -123,9 +123,9 @@ def test_upgrade_from_the_previous_release_and_its_rollback_do_not_disturb_clien
             _wait_for_truncation(cluster)
             for node in nodes:
                 _replace(node, release)
-            wait_for_upgrade(cluster, state=state, feature_level=1)
+            wait_for_upgrade(cluster, state=state, feature_level=2)
         nodes[0].cli("cluster", "finalize")
-        wait_for_upgrade(cluster, state="none", feature_level=2)
+        wait_for_upgrade(cluster, state="none", feature_level=3)
     nodes[0].cli("backup", "drill", "--recovery-file", str(context.scratch / "recovery"), timeout=300)
 
 

@@ -84,12 +84,12 @@ def test_backup_after_finalization_needs_the_new_release(context):
         refused = restore(old, key, source)
         assert refused.returncode == 78 and "E-BACKUP-VERSION" in refused.stderr, refused.stderr
 
-    for level, point, release, messages in ((3, None, Release.NEXT, after), (2, moment, Release.CURRENT, before)):
-        restored = context.node(f"level{level}", settings=FEW, release=Release.NEXT)
+    # A restore to a time before the finalization keeps the level.
+    for name, point, messages in (("newest", None, after), ("earlier", moment, before)):
+        restored = context.node(name, settings=FEW, release=Release.NEXT)
         result = restore(restored, key, moment=point)
         assert result.returncode == 0, result.stderr
-        assert f"level {level}\n" in (restored.data / "identity").read_text()
-        restored.release = release
+        assert "level 4\n" in (restored.data / "identity").read_text()
         assert read_messages(anna.clone(restored.start().port), room) == messages
 
 

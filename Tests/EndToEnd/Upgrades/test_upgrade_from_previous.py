@@ -1,14 +1,13 @@
-"""The upgrade from release 0.9.0. With WARBLER_PREVIOUS_BIN, the test runs the real programs of that release."""
+"""The upgrade from release 0.10.0. With WARBLER_PREVIOUS_BIN, the test runs the real programs of that release."""
 
 import json
 
 import pytest
 
-from harness import agents, media, webhooks
-from harness.appservices import add_service, as_user, registration, write_registration
+from harness import media, webhooks
+from harness.appservices import add_service, as_user, registration
 from harness.assistant import Assistant
 from harness.backups import restore, wait_for_backup
-from harness.browser import Browser
 from harness.cluster import Cluster
 from harness.directories import directory_contents
 from harness.doctor import check_ids, run_doctor
@@ -16,13 +15,12 @@ from harness.history import page_to_start
 from harness.language_model import ScriptedModel
 from harness.matrix import Client
 from harness.messages import read_messages
-from harness.node import Release, free_port
-from harness.oauth import App
+from harness.node import Release
 from harness.remotes import start_minio
 from harness.traffic import Traffic
 from harness.upgrades import wait_for_upgrade
 
-VERSIONS = {Release.PREVIOUS: "0.9.0", Release.CURRENT: "0.11.0"}
+VERSIONS = {Release.PREVIOUS: "0.10.0", Release.CURRENT: "0.11.0"}
 
 
 def _json(node, *words):
@@ -38,25 +36,7 @@ def _replace(cluster, node, release):
         cluster.wait_until(lambda seen: [one.get("version") for one in seen["nodes"]] == expected, observer)
 
 
-def _check_integrations_are_refused(context, node, room, model):
-    def state():
-        return [one["user_id"] for one in _json(node, "user", "list")["users"]], _json(node, "integration", "list")
-
-    before, file = state(), write_registration(context, registration("irc"))
-    for words in (
-        ("webhook", "add", "alerts", "--room", room),
-        ("webhook", "add", "archive", "--room", room, "--url", model.url),
-        ("assistant", "add", "helper", "--url", model.url, "--model", "small"),
-        ("appservice", "add", str(file), "--yes"),
-        ("agent", "stop", "--all"),
-    ):
-        done = node.cli(*words, check=False)
-        assert done.returncode == 1 and "`warbler cluster finalize`" in " ".join(done.stderr.split()), done
-    assert state() == before
-
-
 def _check_integrations_work(context, nodes, anna, room, model):
-    """Uses the names that were refused earlier. A name that an earlier attempt had stored would be taken."""
     a, b, c = nodes
     incoming = webhooks.add_incoming(b, "alerts", anna, room)
     receiver = webhooks.Receiver(context)
@@ -73,39 +53,20 @@ def _check_integrations_work(context, nodes, anna, room, model):
     as_user(c, service).register_user("irc_carol").join(room)
 
 
-def test_agent_cannot_be_connected_until_the_upgrade_is_finalized(context):
-    port = free_port()
-    settings = agents.mcp_settings(port)
-    # The previous release does not know the setting `mcp`.
-    node = context.node(settings={"server": settings["server"]}, port=port, release=Release.PREVIOUS).start()
-    anna = Client.register(node.port, "anna")
-    room = anna.create_room()
-    node.settings = settings
-    node.write_config()
-    node.restart_as(Release.CURRENT)
-    address = App([port], "PIGEON").address(scope="chat:read", resource=node.url + agents.ENDPOINT)
-    refusal = Browser([port]).open(address)
-    assert refusal.status == 400 and b"warbler cluster finalize" in refusal.body, refusal.body
-
-    node.cli("cluster", "finalize", "--without-backup")
-    agent = agents.Agent(context, node, anna, [room], "chat:read")
-    assert [one["room_id"] for one in agent.call("list_rooms")["rooms"]] == [room]
-
-
 @pytest.mark.ci
-def test_single_node_of_the_previous_release_accepts_integrations_after_finalization(context):
+def test_single_node_of_the_previous_release_has_all_its_features_before_finalization(context):
     node = context.node(settings={"partitions": {"count": 2}}, release=Release.PREVIOUS).start()
     model = context.cleanup.enter_context(ScriptedModel())
     anna = Client.register(node.port, "anna")
     room = anna.create_room(preset="public_chat")
     node.restart_as(Release.CURRENT)
-    _check_integrations_are_refused(context, node, room, model)
-    node.cli("cluster", "finalize", "--without-backup")
     _check_integrations_work(context, [node] * 3, anna.clone(), room, model)
+    assert _json(node, "cluster", "status")["upgrade"]["feature_level"] == 2
+    assert _json(node, "cluster", "finalize", "--without-backup")["feature_level"] == 3
 
 
 @pytest.mark.timeout(240)
-def test_integrations_are_refused_until_the_upgrade_from_the_previous_release_is_finalized(context):
+def test_cluster_of_the_previous_release_is_upgraded_rolled_back_and_finalized(context):
     cluster = Cluster(context, 3, {"partitions": {"count": 2}}, release=Release.PREVIOUS)
     a, b, c = nodes = cluster.running()
     model = context.cleanup.enter_context(ScriptedModel())
@@ -117,15 +78,14 @@ def test_integrations_are_refused_until_the_upgrade_from_the_previous_release_is
     for node, state in zip(nodes, ("mixed", "mixed", "pending")):
         _replace(cluster, node, Release.CURRENT)
         # The release keeps the row layout, so Raft snapshots continue.
-        wait_for_upgrade(cluster, state=state, feature_level=1, rollback_possible=True, snapshots_paused=False)
+        wait_for_upgrade(cluster, state=state, feature_level=2, rollback_possible=True, snapshots_paused=False)
         assert "cluster-settings" not in check_ids(run_doctor(node))
         # Node c runs the previous release for the longest time.
         assert "on this node" not in str(cluster.status(c)["config_differences"])
-        _check_integrations_are_refused(context, node, room, model)
 
     for node in reversed(nodes):
         _replace(cluster, node, Release.PREVIOUS)
-    wait_for_upgrade(cluster, state="none", feature_level=1)
+    wait_for_upgrade(cluster, state="none", feature_level=2)
     traffic.wait_for(10)
     # The previous release decodes every log entry again, and derives the rows that the new release has written.
     for node in nodes:
@@ -135,7 +95,7 @@ def test_integrations_are_refused_until_the_upgrade_from_the_previous_release_is
 
     for node in nodes:
         _replace(cluster, node, Release.CURRENT)
-    assert _json(a, "cluster", "finalize", "--without-backup")["feature_level"] == 2
+    assert _json(a, "cluster", "finalize", "--without-backup")["feature_level"] == 3
     _check_integrations_work(context, nodes, anna.clone(), room, model)
     # Without a load balancer, the clients repeat their requests until their own node is back.
     traffic.finish([b.port, c.port], allow_failures=True)

@@ -1,7 +1,6 @@
-/// The kinds that release 0.9.0 (commit 2ba3aece) can decode. Exactly these kinds belong to feature
-/// level 1.
+/// The kinds that release 0.9.0 (commit 2ba3aece) can decode. Its logs and backups can contain them.
 ///
-/// Never change these lists. A node of that release stops when it meets a fact that is not listed.
+/// Never change these lists.
 package enum FirstRelease {
     package static let facts: Set<UInt8> = [
         1, 2, 3, 20, 21, 22, 30, 31, 32, 33, 34, 35, 36, 37, 38, 39, 40, 41, 42, 43, 44, 45, 46, 47,

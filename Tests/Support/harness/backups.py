@@ -1,13 +1,12 @@
 """Backup status, drills, snapshot exports and restores."""
 
 import json
-import os
 import subprocess
 import time
 
 from .defaults import FEW
 from .eventually import eventually
-from .node import Release, binary
+from .node import binary
 
 #: Settings for a node that retries a failed backup target after one second.
 FAST_RETRY = {**FEW, "testing": {"backup_retry_seconds": 1}}
@@ -88,9 +87,7 @@ def restore(node, key, place=None, moment=None, keys_of=None, accept_loss=False,
     Most tests check which sessions a restore keeps, so they need `--keep-sessions`.
     """
     words = ["--restore", str(key), *options]
-    # Release 0.9.0 always keeps the sessions.
-    is_real_previous = node.release is Release.PREVIOUS and os.environ.get("WARBLER_PREVIOUS_BIN")
-    if keep_sessions and "--as-of" not in options and not is_real_previous:
+    if keep_sessions and "--as-of" not in options :
         words.append("--keep-sessions")
     if place:
         words += ["--from", str(place)]

@@ -40,7 +40,7 @@ UNLIMITED = {
     for kind in ("per_second", "burst")
 }  # fmt: skip
 
-# Every process that a test starts inherits this. Release 0.9.0 ignores the variable, but rejects the equivalent option.
+# Every process that a test starts inherits this. Unlike the equivalent option, it works with every release.
 os.environ["WARBLER_ALLOW_TESTING_SETTINGS"] = "1"
 
 Peer = namedtuple("Peer", "name address key state")
@@ -83,7 +83,7 @@ def binary(name):
 class Release(Enum):
     """The release that a node runs. A value is the content of WARBLER_TEST_RELEASE, which only the test build reads."""
 
-    #: Release 0.9.0: the programs in WARBLER_PREVIOUS_BIN if that variable is set, and otherwise an imitation.
+    #: Release 0.10.0: the programs in WARBLER_PREVIOUS_BIN if that variable is set, and otherwise an imitation.
     PREVIOUS = "previous"
     #: The programs in WARBLER_BIN.
     CURRENT = None

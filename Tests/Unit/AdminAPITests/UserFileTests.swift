@@ -68,17 +68,12 @@ struct UserFileTests {
         }
     }
 
-    @Test(
-        "An invitation stores every role, and only two roles at level 1",
-        arguments: Role.allCases
-    )
+    @Test("An invitation stores every role", arguments: Role.allCases)
     func invitedRoles(role: Role) throws {
         let row = InvitationRow(serial: 5, role: role, creator: nil, expiresAt: .zero)
         var writer = ByteWriter(reserving: 8)
         row.encode(into: &writer)
         var reader = ByteReader(writer.bytes)
         #expect(try InvitationRow(from: &reader).role == role)
-        let command = SetInvitation(InvitationSet(userID: UserID(trusted: "@a:t"), row: row))
-        #expect((command.requiredLevel == .first) == (writer.bytes[1] <= 1))
     }
 }

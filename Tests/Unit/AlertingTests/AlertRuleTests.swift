@@ -104,10 +104,11 @@ struct AlertRuleTests {
             nodes[1].degradation = "its disk is slow"
             nodes[2].isUp = false
         }
-        found.restrict(to: .integrations)
+        found.restrict(to: .lowest)
         #expect(summary(found) == ["node_degraded b warning", "node_down c critical"])
-        found.restrict(to: .first)
-        #expect(summary(found) == ["node_down c critical"])
+        // No kind is newer than the lowest level yet.
+        found.restrict(to: FeatureLevel(FeatureLevel.lowest.raw - 1))
+        #expect(summary(found) == [])
         #expect(!found.isClear(AlertKey(.nodeDegraded, "b")))
     }
 
@@ -120,30 +121,36 @@ struct AlertRuleTests {
         #expect(!found.isClear(AlertKey(.detection, "d499")))
     }
 
+    private func bytes(_ hex: String) -> [UInt8] {
+        let digits = Array(hex)
+        return stride(from: 0, to: digits.count, by: 2).compactMap {
+            UInt8(String(digits[$0...$0 + 1]), radix: 16)
+        }
+    }
+
     private var record: AlertRecord {
         let condition = AlertCondition(isCritical: true, "e")
         return AlertRecord(AlertKey(.test, "a"), condition, since: WallTime(milliseconds: 300))
     }
 
-    @Test("A ledger and a report match their golden bytes")
+    @Test("A ledger and a report are read from the golden bytes of version 1")
     func goldenBytes() throws {
         let ledger = "01" + "04746573740161" + "ac02" + "01" + "0165" + "ac02" + "00" + "0000"
-        #expect(hexadecimal(AlertLedger([record]).encoded(at: .first)) == "01" + ledger)
+        #expect(try AlertLedger(versioned: self.bytes("01" + ledger)[...]) == AlertLedger([record]))
         let report = AlertReport(
             .ready,
             notifier: NodeID(3),
             errors: [.room: "x"],
             ledger: AlertLedger([record])
         )
-        let bytes = report.encoded(at: .first)
-        #expect(hexadecimal(bytes) == "01" + "02" + "00000003" + "00" + "010178" + ledger)
+        let bytes = self.bytes("01" + "02" + "00000003" + "00" + "010178" + ledger)
         #expect(try AlertReport(versioned: bytes[...]) == report)
         for count in bytes.indices {
             #expect(throws: DecodeError.self) { try AlertReport(versioned: bytes[..<count]) }
         }
     }
 
-    @Test("The email channel is encoded only from feature level 2")
+    @Test("Version 2 of a report encodes the email channel")
     func emailChannel() throws {
         var engine = AlertEngine(holdMilliseconds: 1, channels: [.email])
         let pending = AlertLedger([record]).pending(for: .email, AlertSilences(), now: now)
@@ -155,8 +162,7 @@ struct AlertRuleTests {
             ledger: engine.ledger
         )
         let ledger = "0104746573740161ac02010165ac02000000"
-        #expect(hexadecimal(report.encoded(at: .first)) == "0102000000000000\(ledger)")
-        let bytes = report.encoded(at: .integrations)
+        let bytes = report.withVersion()
         #expect(hexadecimal(bytes) == "0202000000000000010178\(ledger)02")
         #expect(try AlertReport(versioned: bytes[...]) == report)
     }

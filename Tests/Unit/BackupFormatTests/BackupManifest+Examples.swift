@@ -8,6 +8,7 @@ import TestLiterals
 extension BackupManifest {
     static func example() throws -> BackupManifest {
         let state = SnapshotManifest(
+            level: .first,
             serverName: "warbler.test",
             partitions: 8,
             mode: "encrypted",

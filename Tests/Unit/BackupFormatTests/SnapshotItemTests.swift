@@ -10,6 +10,7 @@ import Testing
 @Suite("Snapshot items")
 struct SnapshotItemTests {
     private static let manifest = SnapshotManifest(
+        level: .first,
         serverName: "example.org",
         partitions: 8,
         mode: "encrypted",

@@ -36,10 +36,6 @@ struct DeviceGrantTests {
         #expect(grant.userCode(of: device, now: now.adding(milliseconds: 600_000)) == user)
         #expect(grant.userCode(of: device, now: now.adding(milliseconds: 600_001)) == nil)
         #expect(restored.userCode(of: device, now: now) == nil)
-        #expect(
-            grant.confirmationCode(to: user, by: "@a:t")
-                != grant.confirmationCode(to: user, by: "@b:t")
-        )
         #expect(grant.holder(of: "wbd_" + device, now: now) == nil)
     }
 

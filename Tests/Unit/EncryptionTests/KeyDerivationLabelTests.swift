@@ -91,6 +91,5 @@ struct KeyDerivationLabelTests {
         .cliToken: "df29dee328edbf6264aa0161f1cf207fb8f00f16df6cc24fb4167b85908a31e0",
         .cliUserCodeNetwork: "3e8b89d754f1da296f13684bbc28fd12b01b99653b84e8af03f296d3fab3e2b4",
         .cliUserCodeTime: "dca353d2d66fc4a9b290febdec362344475008cdff2f3346e17cf6855a465f94",
-        .cliConfirmationCode: "0f146014765ac8fb40336630dcf83d7258693d36ed1d99383e5e3aceb9d962cf",
     ]
 }

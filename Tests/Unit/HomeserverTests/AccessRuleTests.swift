@@ -69,22 +69,6 @@ struct AccessRuleTests {
         )
     }
 
-    @Test("An approval request for audit retention needs a finalized upgrade")
-    func auditApprovalLevel() {
-        let purpose = ApprovalRow.Purpose.command("audit.keep", .manageAudit, assigning: nil)
-        let request = AdvanceApproval(
-            .request,
-            id: "a",
-            subject: "s",
-            by: nil,
-            at: .zero,
-            for: purpose
-        )
-        let row = ApprovalRow(subject: "s", requester: nil, requestedAt: .zero, purpose: purpose)
-        #expect(request.requiredLevel == .integrations)
-        #expect(Fact.approvalSet(ApprovalSet(id: "a", row: row)).requiredLevel == .integrations)
-    }
-
     @Test("An identity provider cannot assign the owner role")
     func providers() throws {
         var leader = try Leader(seed: 1, of: .control)

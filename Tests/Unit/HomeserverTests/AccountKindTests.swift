@@ -8,7 +8,7 @@ import Testing
 @Suite("Kinds of accounts")
 struct AccountKindTests {
     @Test(
-        "An account is created with its kind, and only `other` works at feature level 1",
+        "An account is created with its kind",
         arguments: [AccountKind.other, .staff, .external(until: 5)]
     )
     func creation(kind: AccountKind) throws {
@@ -20,7 +20,6 @@ struct AccountKindTests {
             kind: kind,
             device: nil
         )
-        #expect(command.requiredLevel == (kind == .other ? .first : .integrations))
         #expect(try CreateAccount(versioned: command.withVersion()[...]).kind == kind)
         var leader = try Leader(seed: 1)
         _ = try leader.run(.createAccount(command))

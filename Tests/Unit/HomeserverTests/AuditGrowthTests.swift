@@ -13,7 +13,6 @@ struct AuditGrowthTests {
 
     init() throws {
         leader = try Leader(seed: 1, of: .audit)
-        leader.featureLevel = .integrations
     }
 
     private func day(_ number: UInt64) -> WallTime {

@@ -9,7 +9,6 @@ struct BackupWindowTests {
     /// Returns a leader that has scheduled a window of 7 days, and the time of that change.
     private func scheduled() throws -> (Leader, WallTime) {
         var leader = try Leader(seed: 1)
-        leader.featureLevel = .integrations
         _ = try leader.run(.shortenBackupWindow(.init(days: 7, delayMilliseconds: 60_000)))
         let row = try #require(try leader.reader.scheduledBackupWindow())
         return (leader, row.shortenedAt)

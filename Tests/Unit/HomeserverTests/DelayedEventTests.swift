@@ -173,14 +173,9 @@ struct DelayedEventTests {
         #expect(try (world.pending()[0].timing.end > before[0].timing.end) == isLong)
     }
 
-    @Test(
-        "Restarts end 7 days after scheduling",
-        arguments: [8_000, 3_600_000],
-        [FeatureLevel.first, .integrations]
-    )
-    func restartLimit(delay: UInt64, level: FeatureLevel) throws {
+    @Test("Restarts end 7 days after scheduling", arguments: [8_000, 3_600_000])
+    func restartLimit(delay: UInt64) throws {
         var world = try World()
-        world.leader.featureLevel = level
         let restart = Command.Action.restartDelayedEvent(
             RestartDelayedEvent(try world.schedule(delay))
         )
@@ -189,9 +184,7 @@ struct DelayedEventTests {
             world.leader.advanceClock(byMilliseconds: DelayedEvent.restartMillisecondsMax * 2 / 3)
             statuses.append(try world.leader.run(restart).rejection?.status)
         }
-        // The first level cannot store the time at which a long delay was scheduled.
-        let isLimited = delay == 8_000 || level == .integrations
-        #expect(statuses == [nil, isLimited ? 404 : nil])
+        #expect(statuses == [nil, 404])
     }
 
     @Test("An event whose device has disappeared, as in a restore, is not sent")

@@ -14,7 +14,6 @@ struct EmailBlockTests {
     /// Creates an unused account to which an administrator has given an address.
     init() throws {
         leader = try Leader(seed: 1)
-        leader.featureLevel = .integrations
         let account = CreateAccount(
             userID: alice,
             passwordHash: "",

@@ -30,15 +30,12 @@ struct FactorTests {
     )
     func endingAppPasswords(_ ending: FactorChange) throws {
         var leader = try Leader(withAccount: alice)
-        leader.featureLevel = .integrations
         let end = start.adding(milliseconds: 60_000)
         let password = Factors.AppPassword(mac: [1], name: "", createdAt: start, expiresAt: end)
         let login = change(.useAppPassword([1], device: "BOT"), device: "BOT")
         _ = try leader.run(change(.addAppPassword(password), device: "PHONE"))
         _ = try leader.run(login)
         let command = change(.addPasskey(passkey(1, count: 0)), ending)
-        #expect(command.requiredLevel == .integrations)
-        #expect(login.requiredLevel == .first)
         #expect(try leader.run(command).rejection == nil)
         for device: DeviceID in ["PHONE", "BOT"] {
             let isRemoved = try leader.reader.device(alice, device) == nil

@@ -8,7 +8,7 @@ import Testing
 /// Tests the command that raises the feature level, and its interplay with the admission of nodes.
 @Suite("Feature level")
 struct FeatureLevelTests {
-    private let second = FeatureLevel(2)
+    private let second = FeatureLevel.latest
 
     private func raise(to level: FeatureLevel, confirmedBy nodes: UInt32...) -> Command.Action {
         .setFeatureLevel(SetFeatureLevel(level: level, confirmedBy: nodes.map { NodeID($0) }))
@@ -32,43 +32,51 @@ struct FeatureLevelTests {
         return try rejection(&leader, .admitNode(admission))
     }
 
-    @Test("Exactly the facts of release 0.9.0 belong to the first level")
-    func firstFacts() {
-        var first: Set<UInt8> = []
+    @Test("Exactly the facts of release 0.10.0 belong to the lowest level")
+    func lowestFacts() {
+        var lowest: Set<UInt8> = []
         for golden in GoldenFact.all {
             let payload = type(of: golden.fact.payload)
-            if payload.introduced == .first { first.insert(payload.kind) }
+            if payload.introduced == .lowest { lowest.insert(payload.kind) }
             #expect(golden.fact.requiredLevel >= payload.introduced, "\(golden)")
         }
-        #expect(first.symmetricDifference(FirstRelease.facts) == [])
+        #expect(lowest.symmetricDifference(SecondRelease.facts) == [])
     }
 
-    @Test("Exactly the commands of release 0.9.0 belong to the first level")
-    func firstCommands() {
-        var first: Set<UInt8> = []
+    @Test("Exactly the commands of release 0.10.0 belong to the lowest level")
+    func lowestCommands() {
+        var lowest: Set<UInt8> = []
         for golden in GoldenCommand.all {
             let payload = type(of: golden.action.payload)
-            if payload.introduced == .first { first.insert(payload.kind) }
+            if payload.introduced == .lowest { lowest.insert(payload.kind) }
             #expect(golden.action.requiredLevel >= payload.introduced, "\(golden)")
         }
-        #expect(first.symmetricDifference(FirstRelease.commands) == [])
+        #expect(lowest.symmetricDifference(SecondRelease.commands) == [])
     }
 
-    @Test("The level starts at the first, can be raised repeatedly and is never lowered")
+    @Test("The level starts at the lowest, can be raised repeatedly and is never lowered")
     func monotonic() throws {
         var leader = try Leader(seed: 1, of: .control)
-        #expect(try leader.reader.featureLevel() == .first)
-        for level in [second, second, .first] {
+        #expect(try leader.reader.featureLevel() == .lowest)
+        for level in [second, second, .lowest] {
             #expect(try rejection(&leader, raise(to: level, confirmedBy: 1)) == nil)
             #expect(try leader.reader.featureLevel() == second)
         }
+    }
+
+    @Test("A cluster whose log records no level runs at the lowest level, which it can record")
+    func migrated() throws {
+        var leader = try Leader(seed: 1, of: .control)
+        #expect(try leader.reader.storedFeatureLevel() == .first)
+        #expect(try rejection(&leader, raise(to: .lowest, confirmedBy: 1)) == nil)
+        #expect(try leader.reader.storedFeatureLevel() == .lowest)
     }
 
     @Test("Every node that is not removed must confirm, including a first node without a row")
     func confirmations() throws {
         var leader = try Leader(seed: 1, of: .control)
         for key in 2...4 as ClosedRange<UInt8> {
-            #expect(try admit(&leader, key: key, levels: .first...second) == nil)
+            #expect(try admit(&leader, key: key, levels: .lowest...second) == nil)
         }
         _ = try leader.run(.changeNode(ChangeNode(NodeID(3), .drain)))
         _ = try leader.run(.changeNode(ChangeNode(NodeID(4), .remove)))
@@ -76,7 +84,7 @@ struct FeatureLevelTests {
         #expect(withoutFirst?.hasPrefix("Node 1 has not confirmed") == true)
         let withoutDraining = try rejection(&leader, raise(to: second, confirmedBy: 1, 2))
         #expect(withoutDraining?.hasPrefix("Node 3 has not confirmed") == true)
-        #expect(try leader.reader.featureLevel() == .first)
+        #expect(try leader.reader.featureLevel() == .lowest)
         #expect(try rejection(&leader, raise(to: second, confirmedBy: 1, 2, 3)) == nil)
         #expect(try leader.reader.featureLevel() == second)
     }
@@ -90,7 +98,7 @@ struct FeatureLevelTests {
             tokenHash: [2],
             key: [2],
             address: "h:1",
-            levels: .first ... .first
+            levels: .lowest ... .lowest
         )
         _ = try leader.decide(.admitNode(admission))
         guard case .wait = try leader.decide(raise(to: second, confirmedBy: 1)) else {
@@ -102,14 +110,15 @@ struct FeatureLevelTests {
     @Test("A machine is admitted only if its release can run at the cluster's level")
     func admission() throws {
         var leader = try Leader(seed: 1, of: .control)
-        let tooNew = try admit(&leader, key: 2, levels: second...FeatureLevel(3))
+        let tooNew = try admit(&leader, key: 2, levels: second...second)
         #expect(tooNew?.contains("too new") == true)
-        #expect(try admit(&leader, key: 2, levels: .first...second) == nil)
+        #expect(try admit(&leader, key: 2, levels: .lowest...second) == nil)
         #expect(try rejection(&leader, raise(to: second, confirmedBy: 1, 2)) == nil)
         // The first machine is already a member and repeats its request with an older release.
         for key in [2, 3] as [UInt8] {
             #expect(
-                try admit(&leader, key: key, levels: .first ... .first)?.contains("too old") == true
+                try admit(&leader, key: key, levels: .lowest ... .lowest)?.contains("too old")
+                    == true
             )
         }
         #expect(try leader.reader.nodes().map(\.id) == [NodeID(2)])

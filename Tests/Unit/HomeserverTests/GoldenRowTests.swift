@@ -69,7 +69,6 @@ struct GoldenRowTests {
         event.arrival = Arrival(receivedAt: 5, timelineTime: 300, logTime: 7)
         let start = "010302246d0e6d2e726f6f6d2e6d657373616765000440613a74"
         try check(TimelineRow(event), start + "0105ac0207" + "02000000027b7d00000000000000000000")
-        #expect(EventAppended(roomID: "!r:t", event: event).requiredLevel == .integrations)
         try check(EarlyExpiryRow(positions: [StreamPosition(300)], reached: 5), "0101ac0205")
     }
 

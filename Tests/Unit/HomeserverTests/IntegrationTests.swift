@@ -114,12 +114,6 @@ struct IntegrationTests {
         #expect(try create("@Bob:t") == nil)
     }
 
-    @Test("Every fact and command of integrations needs feature level 2")
-    func levels() {
-        #expect(GoldenIntegrations.facts.allSatisfy { $0.fact.requiredLevel == .integrations })
-        #expect(GoldenIntegrations.commands.allSatisfy { $0.action.requiredLevel == .integrations })
-    }
-
     @Test("A restore keeps later removals, pauses, secrets and stops, but no resumption")
     func restore() {
         var restored = RestoredChanges()
@@ -134,11 +128,11 @@ struct IntegrationTests {
         for later in [removal, pause, resumption, rotation, fact(row("new")), stop] {
             restored.later(later)
         }
-        let level = Fact.featureLevelSet(FeatureLevelSet(.integrations))
+        let level = Fact.featureLevelSet(FeatureLevelSet(.lowest))
         let stillPaused = fact(row("c", revision: 2, isPaused: true))
-        #expect(restored.control == [level, removal, pause, stillPaused, rotation, stop])
+        #expect(restored.control == [removal, pause, stillPaused, rotation, stop])
         restored.later(.agentsStopSet(AgentsStopSet(isStopped: false)))
-        #expect(restored.control == [level, removal, pause, stillPaused, rotation])
+        #expect(restored.control == [removal, pause, stillPaused, rotation])
 
         let afterGap = restored.controlFacts(pausingIntegrations: true, pausingExpiry: false)
         let paused = [

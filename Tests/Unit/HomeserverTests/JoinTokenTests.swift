@@ -22,7 +22,12 @@ struct JoinTokenTests {
 
     private func admit(_ hash: UInt8, _ key: UInt8) -> Command.Action {
         .admitNode(
-            AdmitNode(tokenHash: [hash], key: [key], address: "h:\(key)", levels: .first ... .first)
+            AdmitNode(
+                tokenHash: [hash],
+                key: [key],
+                address: "h:\(key)",
+                levels: .lowest ... .lowest
+            )
         )
     }
 

@@ -135,7 +135,6 @@ struct LaterChangeTests {
                 history.add(set(.external(until: 1)))
                 history.add(set(later))
                 #expect(history.facts == (laterRank < rank ? [set(later)] : []))
-                #expect(history.changes.level == .integrations)
             }
         }
     }

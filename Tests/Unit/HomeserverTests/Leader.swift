@@ -91,11 +91,6 @@ struct Leader {
         set { decider.limits = newValue }
     }
 
-    var featureLevel: FeatureLevel {
-        get { decider.featureLevel }
-        set { decider.featureLevel = newValue }
-    }
-
     mutating func advanceClock(byMilliseconds span: UInt64) { milliseconds += span }
     mutating func setClockBack(byMilliseconds span: UInt64) { milliseconds -= span }
 
@@ -163,7 +158,6 @@ struct Leader {
         var other = Self.server(of: partition, in: decider.map, over: store, seed: 0)
         other.random = decider.random
         other.limits = decider.limits
-        other.featureLevel = decider.featureLevel
         let decision = try decider.decide(command, context)
         let outcome = Outcome(
             decision: decision,

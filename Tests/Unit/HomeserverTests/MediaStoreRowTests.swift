@@ -25,7 +25,6 @@ struct MediaStoreRowTests {
     @Test("A removal keeps concurrent progress, and no cursor advances after it")
     func compareAndSet() throws {
         var leader = try Leader(seed: 1)
-        leader.featureLevel = .integrations
         var (advanced, removing) = (MediaStoreRow.golden, MediaStoreRow.golden)
         advanced.cursors[partition]?.offloaded = LogIndex(9)
         (removing.phase, removing.revision) = (.removing, 3)

@@ -27,7 +27,6 @@ struct PasswordChangeTests {
     )
     func reset(after event: String) throws {
         var leader = try Leader(withAccount: alice)
-        leader.featureLevel = .integrations
         let link = ExpiringName([1], until: 1_800_000_000_000)
         _ = try leader.run(.addDevice(device("A")))
         _ = try leader.run(.recordCredential(RecordCredential(.resetLink, of: alice, hash: link)))

@@ -13,7 +13,6 @@ struct PolicyRowTests {
     @Test("A change that was authorized against an outdated value is rejected")
     func conflict() throws {
         var leader = try Leader(seed: 1, of: .control)
-        leader.featureLevel = .integrations
         let first = try leader.run(.setPolicy(SetPolicy(row("all"), replacing: row(""))))
         let second = try leader.run(.setPolicy(SetPolicy(row("dm"), replacing: row(""))))
         #expect(first.rejection == nil && second.rejection != nil)
@@ -32,7 +31,6 @@ struct PolicyRowTests {
             changes.recordLater(later, at: LogIndex(5), clock: .zero, of: .control)
             let kept = changes.control.compactMap { ($0.payload as? PolicySet)?.row }
             #expect(kept == [row("new", before.isEmpty ? "" : "old")])
-            #expect(changes.level == .integrations)
         }
     }
 }

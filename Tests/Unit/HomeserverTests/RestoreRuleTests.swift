@@ -161,7 +161,6 @@ struct RestoreRuleTests {
         // The row with the longer key records an earlier stop.
         for keyBytes in [0, 8] {
             var changes = RestoredChanges()
-            changes.require(.integrations)
             try [UInt8](repeating: 0, count: keyBytes + 1).withUnsafeBytes { bytes in
                 var key = KeyParser(bytes, skipping: 1)
                 try changes.recordLater(rowOf: .agentsStopped, &key, [], of: .control)
@@ -308,24 +307,13 @@ struct RestoreRuleTests {
         #expect(appended(before: before, later: [], hasGaps: true) == [removal(of: "A")] + ended)
     }
 
-    @Test("Every restore ends the browser sessions at the first feature level")
-    func browserSessionsAtFirstLevel() {
-        var changes = RestoredChanges()
-        for fact in [account(keyID: 9), device("A", token: [1])] { changes.restore(fact) }
-        changes.endUnrecordedBrowserSessions(at: 5_000)
-        #expect(changes.facts(of: .control, hasGaps: false) == [password(5_001)])
-        let facts = changes.facts(of: .control, hasGaps: false, lostAt: 5_000)
-        #expect(Set(facts) == [removal(of: "A"), password(5_001)])
-    }
-
-    @Test("A kept soft logout raises the feature level, because the first level cannot read it")
+    @Test("A later soft logout is kept")
     func keptSoftLogout() {
         var changes = RestoredChanges()
         changes.restore(account(keyID: 9))
         let ended = SessionsEnded(userID: alice, deviceIDs: [], passwordVersion: 1, at: 1)
         changes.recordLater([.sessionsEnded(ended)], at: LogIndex(5), clock: .zero, of: .control)
         #expect(changes.facts(of: .control, hasGaps: false) == [.sessionsEnded(ended)])
-        #expect(changes.level == .integrations)
     }
 
     @Test("The one-time keys of restored devices are voided")
@@ -363,13 +351,26 @@ struct RestoreRuleTests {
         #expect(appended(before: [open], later: [closed]) == [closed])
     }
 
-    @Test("Backup targets are stopped, and the restored feature level is recorded")
+    @Test("Backup targets are stopped")
     func controlPartition() {
         let plan = BackupPlan(recipient: [9], id: [7], startedAt: 1)
-        let level = Fact.featureLevelSet(FeatureLevelSet(.integrations))
-        let before = [Fact.backupPlanSet(BackupPlanSet(target: "/b", plan: plan)), level]
+        let before = [Fact.backupPlanSet(BackupPlanSet(target: "/b", plan: plan))]
         let stopped = Fact.backupPlanSet(BackupPlanSet(target: "/b", plan: nil))
-        #expect(appended(before: before, later: []) == [level, stopped])
+        #expect(appended(before: before, later: []) == [stopped])
+    }
+
+    @Test("A restore records the highest level of its source, and at least the lowest level")
+    func featureLevel() {
+        func recorded(before: [FeatureLevel] = [], later: [FeatureLevel] = []) -> [Fact] {
+            var changes = RestoredChanges()
+            for level in before { changes.restore(.featureLevelSet(FeatureLevelSet(level))) }
+            let facts = later.map { Fact.featureLevelSet(FeatureLevelSet($0)) }
+            changes.recordLater(facts, at: LogIndex(5), clock: .zero, of: .control)
+            return changes.controlFacts(pausingIntegrations: false, pausingExpiry: false)
+        }
+        #expect(recorded() == [.featureLevelSet(FeatureLevelSet(.lowest))])
+        #expect(recorded(before: [.latest]) == [.featureLevelSet(FeatureLevelSet(.latest))])
+        #expect(recorded(later: [.latest]) == [.featureLevelSet(FeatureLevelSet(.latest))])
     }
 
     @Test("A join token that is unused at the restore point is revoked")
@@ -402,5 +403,9 @@ extension RestoredChanges {
         recordLater([fact], at: LogIndex(5), clock: .zero, of: .control)
     }
 
-    var control: [Fact] { controlFacts(pausingIntegrations: false, pausingExpiry: false) }
+    /// The facts for the control partition, without the feature level that every restore records.
+    var control: [Fact] {
+        controlFacts(pausingIntegrations: false, pausingExpiry: false)
+            .filter { !($0.payload is FeatureLevelSet) }
+    }
 }

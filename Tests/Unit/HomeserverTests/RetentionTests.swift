@@ -130,7 +130,6 @@ struct RetentionTests {
     @Test("Each message expires by its own timestamp, among backdated and future events")
     func unorderedTimestamps() throws {
         var leader = try leader()
-        leader.featureLevel = .integrations
         var sent = [try send(event(), &leader)]
         leader.advanceClock(byMilliseconds: 1_000_000_000)
         sent.append(try send(event(), &leader))
@@ -158,7 +157,6 @@ struct RetentionTests {
     @Test("A message from a clock that was behind stays as long as the previous message")
     func clockBehind() throws {
         var leader = try leader()
-        leader.featureLevel = .integrations
         let previous = try send(event(), &leader)
         leader.setClockBack(byMilliseconds: 1_000_000_000)
         let message = try send(event(), &leader)
@@ -176,7 +174,6 @@ struct RetentionTests {
     func clockBehindLog(days: UInt64) throws {
         let day: UInt64 = 86_400_000
         var leader = try leader()
-        leader.featureLevel = .integrations
         leader.advanceClock(byMilliseconds: 30 * day)
         _ = try leader.run(.setLegalHold(SetLegalHold(roomID: Self.room, isHeld: false)))
         leader.setClockBack(byMilliseconds: days * day)
@@ -194,21 +191,12 @@ struct RetentionTests {
         #expect(try isDue(afterDays: 3))
     }
 
-    @Test("Before finalization, a clock that was set back produces only facts of level 1")
-    func clockSetBackAtFirstLevel() throws {
-        var leader = try leader()
-        leader.featureLevel = .first
-        leader.setClockBack(byMilliseconds: 60_000)
-        #expect(try leader.run(event()).facts?.allSatisfy { $0.requiredLevel == .first } == true)
-    }
-
     @Test(
         "An expired thread root has no content, and goes with its last reply",
         arguments: [false, true]
     )
     func threadRoot(redactsReply: Bool) throws {
         var leader = try leader()
-        leader.featureLevel = .integrations
         let root = try send(event("m.room.message", #"{"body":"root"}"#), &leader)
         let reply = try send(event(relation: Relation(kind: "m.thread", eventID: root)), &leader)
         try expire(before: try #require(try stored(reply, leader)).receivedAt, &leader)
@@ -315,7 +303,6 @@ struct RetentionTests {
     @Test("Originals outlast the grace period only under a new hold", arguments: [true, false])
     func gracePeriod(isHeldAgain: Bool) throws {
         var leader = try leader()
-        leader.featureLevel = .integrations
         let place = Command.Action.setLegalHold(SetLegalHold(roomID: Self.room, isHeld: true))
         _ = try leader.run(place)
         let message = try send(event(), &leader)

@@ -56,8 +56,6 @@ struct TopologyTests {
         let policy = PlacementPolicy(homeRegion: "eu", goal: .mixed)
         #expect(topology.problem(with: policy) == nil)
         #expect(topology.without(NodeID(7)).problem(with: policy) != nil)
-        #expect(SetPlacementPolicy(policy).requiredLevel == .integrations)
-        #expect(PlacementSet(PlacementRow(policy: policy)).requiredLevel == .integrations)
     }
 
     @Test("The largest surviving region replaces a lost home region")

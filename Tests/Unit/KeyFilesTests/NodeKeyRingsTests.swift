@@ -16,11 +16,8 @@ struct NodeKeyRingsTests {
     private let root = SecretKey(drawnBy: Entropy.bytes)
     private let next = SecretKey(drawnBy: Entropy.bytes)
 
-    private func open(
-        _ key: SecretKey? = nil,
-        creatingAt level: FeatureLevel? = nil
-    ) throws -> NodeKeyRings {
-        try NodeKeyRings(in: directory.path, root: key ?? root, creatingAt: level)
+    private func open(_ key: SecretKey? = nil, isNew: Bool = false) throws -> NodeKeyRings {
+        try NodeKeyRings(in: directory.path, root: key ?? root, isNew: isNew)
     }
 
     private func code(_ body: () throws -> Any?) -> ErrorCode? {
@@ -41,7 +38,7 @@ struct NodeKeyRingsTests {
 
     @Test("An added, older or deleted file is detected", arguments: DirectorySeal.File.allCases)
     func files(file: DirectorySeal.File) throws {
-        let seal = try open(creatingAt: .integrations).seal
+        let seal = try open(isNew: true).seal
         directory.write(file.rawValue, [1])
         #expect(code { try open().seal.read(file) } == .nodeTampered)
         try seal.write([1], to: file)
@@ -55,7 +52,7 @@ struct NodeKeyRingsTests {
 
     @Test("After an interrupted write, the old and the new contents are accepted")
     func interruptedWrite() throws {
-        let seal = try open(creatingAt: .integrations).seal
+        let seal = try open(isNew: true).seal
         try seal.write([1], to: .peers)
         try ensureDirectory(directory.file("peers.part"))
         #expect(code { try seal.write([2], to: .peers) } != nil)
@@ -67,8 +64,8 @@ struct NodeKeyRingsTests {
     @Test("Locks move to a recovered directory only if it is committed", arguments: [true, false])
     func redirection(isCommitted: Bool) throws {
         let recovered = TemporaryDirectory()
-        let successor = try NodeKeyRings(in: recovered.path, root: root, creatingAt: .integrations)
-        let seal = try open(creatingAt: .integrations).seal
+        let successor = try NodeKeyRings(in: recovered.path, root: root, isNew: true)
+        let seal = try open(isNew: true).seal
         try? seal.redirect(to: successor.seal) { if !isCommitted { throw CancellationError() } }
         try seal.write([1], to: .localLocks)
         #expect(recovered.read("locks") == (isCommitted ? [1] : nil))
@@ -77,7 +74,7 @@ struct NodeKeyRingsTests {
 
     @Test("One lost copy of the seal is rewritten, and the loss of both is detected")
     func missingSeal() throws {
-        _ = try open(creatingAt: .integrations)
+        _ = try open(isNew: true)
         for name in Self.seals {
             directory.write(name, [0])
             _ = try open()
@@ -88,24 +85,27 @@ struct NodeKeyRingsTests {
 
     @Test("A cache is ignored unless it was written under its own name")
     func caches() throws {
-        let seal = try open(creatingAt: .integrations).seal
+        let seal = try open(isNew: true).seal
         try seal.write([1], toCache: .alerts)
         #expect(seal.read(cache: .alerts) == [1])
         directory.write("closed", try #require(directory.read("alerts")))
         #expect(seal.read(cache: .closedTimestamp) == nil)
     }
 
-    @Test("Feature level 1 writes no seal, and level 2 cannot be undone with the older key ring")
-    func finalization() throws {
+    @Test("The activation of the seal keeps the files, and the older key ring cannot undo it")
+    func activation() throws {
         let log = MemoryKeyValueStore(families: [.default])
-        let rings = try open(creatingAt: .first)
+        let old = KeyRing.create(root: root, milliseconds: 1, random: Entropy.bytes)
+        mkdir(directory.file("keys"), 0o700)
+        _ = try KeyRingFile(directory: directory.file("keys")).create(old)
+        let rings = try open(isNew: true)
         try rings.seal.bind(to: log)
         try rings.seal.write([1], to: .peers)
         try rings.seal.write([2], toCache: .alerts)
-        try rings.requireSeal(at: .first)
         #expect(directory.read("seal") == nil && directory.read("alerts") == [2])
         let (restoreRing, deleteSeal) = (save(Self.nodeRing), save(Self.seals))
-        try rings.requireSeal(at: .integrations)
+        try rings.seal.activate(for: rings.node.ring.authenticating(.smallFiles))
+        _ = try rings.node.change { $0.authenticating(.smallFiles) }
         #expect(try open().seal.read(.peers) == [1])
         #expect(try open().seal.read(cache: .alerts) == [2])
         restoreRing()
@@ -116,7 +116,7 @@ struct NodeKeyRingsTests {
 
     @Test("The old root key works until the provider supplies the new key")
     func rootRotation() throws {
-        let rings = try open(creatingAt: .integrations)
+        let rings = try open(isNew: true)
         let abandoned = SecretKey(drawnBy: Entropy.bytes)
         try rings.beginRootRotation(to: abandoned)
         try rings.beginRootRotation(to: next)
@@ -131,7 +131,7 @@ struct NodeKeyRingsTests {
 
     @Test("A start with the new root key completes an interrupted rotation", arguments: 0...4)
     func interruptedRootRotation(filesWritten: Int) throws {
-        let rings = try open(creatingAt: .integrations)
+        let rings = try open(isNew: true)
         try rings.beginRootRotation(to: next)
         let files = Self.nodeRing + Self.clusterRing
         let crash = save(Array(files.dropFirst(filesWritten)) + Self.seals)

@@ -93,7 +93,7 @@ struct FeatureLevelTests {
 
     @Test("A new node starts at the highest level of its release, and keeps it after an upgrade")
     func initialLevel() throws {
-        for (release, level) in [(Release.previous, FeatureLevel.first), (.current, .latest)] {
+        for (release, level) in [(Release.previous, FeatureLevel.lowest), (.current, .latest)] {
             let memory = MemoryNode()
             var settings = SchedulerSettings()
             settings.release = release
@@ -106,7 +106,7 @@ struct FeatureLevelTests {
 
     @Test("A fact of the next level is not proposed before finalization")
     func proposal() throws {
-        // The command is of the first level, so only the check of its facts can stop it.
+        // The command is of the lowest level, so only the check of its facts can stop it.
         var world = try SchedulerFixture(release: .next)
         let before = try world.records
         let zero = command(.setTestMarker(SetTestMarker(0)))
@@ -137,7 +137,7 @@ struct FeatureLevelTests {
         var world = try SchedulerFixture()
         let output = try world.run([.request(forwardedMarker)])
         #expect(output.log == nil && output.peerMessages.isEmpty && output.faults.isEmpty)
-        #expect(world.scheduler.featureLevel == .first)
+        #expect(world.scheduler.featureLevel == .lowest)
     }
 
     @Test("A follower applies an entry of the next level before it knows that level")

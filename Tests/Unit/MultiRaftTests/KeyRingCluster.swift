@@ -86,7 +86,7 @@ final class KeyRingCluster {
         set { state.isUnreliable = newValue }
     }
 
-    init(seed: UInt64 = 1, level: FeatureLevel = .first) throws {
+    init(seed: UInt64 = 1, level: FeatureLevel? = nil) throws {
         let firstNode = MemoryNode()
         let members = (1...3).map { number in
             Member(

@@ -49,7 +49,7 @@ final class SteppedCluster {
     private let ring: ClusterKeyRing
     private let companion: Companion?
     private let release: Release
-    private let initialLevel: FeatureLevel
+    private let initialLevel: FeatureLevel?
     /// Returns false to drop a message.
     var delivers: (Envelope) -> Bool = { _ in true }
 
@@ -57,7 +57,7 @@ final class SteppedCluster {
         nodes count: Int,
         partitions: Int = 2,
         release: Release = .current,
-        level: FeatureLevel = .first,
+        level: FeatureLevel? = nil,
         firstNode: MemoryNode = MemoryNode(),
         with companion: Companion? = nil
     ) throws {

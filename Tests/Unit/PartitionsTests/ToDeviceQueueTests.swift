@@ -16,7 +16,6 @@ private struct Link {
 
     init(_ change: (inout SchedulerSettings) -> Void = { _ in }) throws {
         var settings = SchedulerSettings()
-        settings.release.levels = .integrations ... .integrations
         settings.outboxStalledTicks = 0
         change(&settings)
         host = try TestScheduler(Disks(), seed: 1, shared: target, settings: settings)

@@ -444,12 +444,10 @@ struct PeerMessageTests {
         }
     }
 
-    @Test("Exactly the kinds of release 0.9.0 claim the first feature level")
+    @Test("Exactly the kinds of release 0.10.0 claim the lowest feature level")
     func levels() {
-        let kinds = Self.types.values.filter { $0.introduced == .first }.map { $0.kind }
-        #expect(Set(kinds) == FirstRelease.peerMessages)
-        #expect(Self.nodeReport.requiredLevel == .first)
-        #expect(Self.reportWithResources.requiredLevel == .integrations)
+        let kinds = Self.types.values.filter { $0.introduced == .lowest }.map { $0.kind }
+        #expect(Set(kinds) == SecondRelease.peerMessages)
     }
 
     @Test("Unknown kinds, unknown versions, trailing bytes and oversized messages are rejected")

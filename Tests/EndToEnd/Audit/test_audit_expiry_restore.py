@@ -1,4 +1,4 @@
-"""Returns to release 0.9.0 with a restore after the audit log has been truncated, and upgrades again."""
+"""A restore to a time before the expiry of audit entries that the backup never received."""
 
 from datetime import datetime, timedelta
 
@@ -8,7 +8,6 @@ from harness.admin_commands import call_as_root
 from harness.audit_log import audit
 from harness.backups import backup_status, restore, take_restore_point, wait_for_backup, wait_for_drill
 from harness.clock import ahead
-from harness.cluster import Cluster
 from harness.eventually import eventually
 from harness.matrix import Client
 from harness.node import Release
@@ -27,7 +26,7 @@ def _entries(node):
 
 
 def _start_in_the_past(context):
-    node = context.node(settings=_settings(600), release=Release.PREVIOUS)
+    node = context.node(settings=_settings(600))
     node.wrapper = ahead(context, -AGE)
     Client.register(node.start().port, "anna")
     return node
@@ -44,24 +43,22 @@ def _restart(node, wrapper, truncation_wait=600):
     node.restart_as(Release.CURRENT)
 
 
-def _finalize_and_expire(context, node, away):
-    """Expires 256 entries and truncates the logs. `away` is the moved backup target, if any."""
-    _restart(node, ahead(context, 0, uptime_speed=100 * DAY), 0 if away else 600)
-    node.cli("cluster", "finalize", "--without-backup")
+def _expire(context, node, away):
+    """Expires 256 entries and truncates the logs. `away` is the moved backup target."""
+    _restart(node, ahead(context, 0, uptime_speed=100 * DAY), 0)
     Client.register(node.port, "ben")
     node.cli("audit", "keep", "90d", "--shorten")
     eventually(lambda: audit(node, "status")["last_expired_entry"] == 256, "the entries expire", 120)
     await_snapshots(node, partitions=control_and_audit)
     _restart(node, [])
-    if away:
-        node.stop()
-        away.rename(context.scratch / "target")
-        node.start()
-        eventually(lambda: backup_status(node).get("unrestorable_periods"), "a base backup ends the gap", 60)
-        # The last drill is overdue if it ran in the past.
-        node.cli("backup", "drill", timeout=120)
+    node.stop()
+    away.rename(context.scratch / "target")
+    node.start()
+    eventually(lambda: backup_status(node).get("unrestorable_periods"), "a base backup ends the gap", 60)
+    # The last drill is overdue if it ran in the past.
+    node.cli("backup", "drill", timeout=120)
     wait_for_backup(node)
-    assert bool(backup_status(node).get("unrestorable_periods")) == bool(away)
+    assert backup_status(node).get("unrestorable_periods")
 
 
 def _restore(context, node, moment):
@@ -91,38 +88,6 @@ def test_restore_keeps_the_expiry_of_entries_that_never_reached_the_backup(conte
     target, moment = _back_up(context, node)
     away = target.rename(context.scratch / "away")
     _fill_bundle(node)
-    _finalize_and_expire(context, node, away)
+    _expire(context, node, away)
     new = _restore(context, node, str(datetime.fromisoformat(moment) - timedelta(seconds=AGE)))
     assert _entries(new)[0]["number"] == 257
-
-
-@pytest.mark.timeout(400)
-@pytest.mark.parametrize("is_interrupted", [False, True])
-def test_previous_release_starts_on_a_restore_from_before_the_finalization(context, is_interrupted):
-    node = _start_in_the_past(context)
-    _fill_bundle(node)
-    node.wrapper = []
-    target, moment = _back_up(context, node.restart_as(Release.PREVIOUS))
-    _finalize_and_expire(context, node, target.rename(context.scratch / "away") if is_interrupted else None)
-    entries = _entries(node)
-
-    new = _restore(context, node, moment).restart_as(Release.PREVIOUS)
-    assert _entries(new)[256 : 256 + len(entries)] == entries
-    new.cli("rebuild")
-    cluster = Cluster(context, 2, _settings(600), first_node=new, release=Release.PREVIOUS)
-    cluster.wait_until(lambda status: status["audit_log"] == "identical on 2 of 2 nodes")
-    for member in cluster.nodes.values():
-        member.cli("rebuild")
-
-    cluster.add("c")
-    nodes = list(cluster.nodes.values())
-    nodes[1].restart_as(Release.CURRENT)
-    room = Client.register(nodes[1].port, "carl").create_room()
-    nodes[1].cli("hold", "place", room)
-    for member in (nodes[0], nodes[2]):
-        member.restart_as(Release.CURRENT)
-    eventually(lambda: new.cli("cluster", "finalize", "--without-backup", check=False).returncode == 0, "finalization")
-    for member in nodes:
-        await_snapshots(member, partitions=control_and_audit)
-        assert not list(member.data.glob("divergence*"))
-    cluster.wait_until(lambda status: status["audit_log"] == "identical on 3 of 3 nodes")

@@ -1,0 +1,145 @@
+"""`warbler migrate` brings the data directories of feature level 1 to level 2."""
+
+import fcntl
+import json
+import os
+import shutil
+import signal
+import socket
+import subprocess
+from itertools import count
+
+import pytest
+
+from harness.audit_log import line, lines
+from harness.checkout import Checkout
+from harness.compiler import compile_c
+from harness.directories import directory_contents
+from harness.eventually import eventually
+from harness.fixtures import check_responses, migrate, node_on, recorded_level, saved_node, unpack
+from harness.matrix import Client
+from harness.messages import read_messages
+from harness.node import SERVER_NAME, NotReady, binary, free_port
+
+#: Every step of a migration ends with a rename. This library sends SIGKILL instead of the rename number KILL_AT.
+_KILLER = """
+#define _GNU_SOURCE
+#include <dlfcn.h>
+#include <signal.h>
+#include <stdlib.h>
+
+int rename(const char *from, const char *to) {
+    static int calls;
+    if (++calls == atoi(getenv("KILL_AT"))) raise(SIGKILL);
+    return ((int (*)(const char *, const char *))dlsym(RTLD_NEXT, "rename"))(from, to);
+}
+"""
+
+
+def _is_needed(node, *options):
+    return json.loads(migrate(node, "--json", *options).stdout)["needed"]
+
+
+def _await_stored_level(node):
+    eventually(lambda: lines(node, "cluster.feature-level"), "the control partition records the level")
+    line(node, "cluster.feature-level", before="1", after="2", trigger="migration")
+
+
+@pytest.mark.parametrize("fixture", ["0.9.0", "0.10.0-pending"])
+def test_node_asks_for_the_migration_and_a_second_run_changes_nothing(context, fixture):
+    node, expected = saved_node(context, fixture)
+    before = directory_contents(node.data)
+    with pytest.raises(NotReady, match="E-NODE-VERSION.*warbler migrate") as refused:
+        node.start()
+    assert refused.value.status == 78 and _is_needed(node, "--dry-run")
+    assert directory_contents(node.data) == before
+
+    assert "keys rotate --root" in " ".join(migrate(node).stdout.split())
+    migrated = directory_contents(node.data)
+    assert recorded_level(node) == 2 and not _is_needed(node)
+    assert directory_contents(node.data) == migrated
+
+    _await_stored_level(node.start())
+    assert "E-NODE-LOCKED" in migrate(node, check=False).stderr
+    check_responses(node, expected["responses"])
+    node.cli("cluster", "finalize", "--without-backup")
+    assert recorded_level(node) == 3
+
+
+@pytest.mark.timeout(900)
+def test_migration_resumes_after_a_kill_at_each_step(context):
+    library = compile_c(context, "killer.so", _KILLER, "-shared", "-fPIC", "-ldl")
+    for step in count(1):
+        node, expected = saved_node(context, "0.9.0", f"step{step}")
+        done = subprocess.run(
+            [binary("warblerd"), "--config", node.config, "--offline", "migrate"],
+            env={**os.environ, "LD_PRELOAD": str(library), "KILL_AT": str(step)},
+            capture_output=True,
+            timeout=60,
+        )
+        if done.returncode == 0:
+            break
+        assert done.returncode == -signal.SIGKILL, done
+        migrate(node)
+        check_responses(node.start(), expected["responses"])
+        node.cli("log", "verify")
+        node.stop()
+        shutil.rmtree(node.data)
+    assert step > 10, "the library has missed the steps"
+
+
+@pytest.mark.timeout(300)
+def test_crashed_cluster_keeps_its_data_and_agrees_on_the_uncommitted_entry(context):
+    # The nodes have stored their peer ports, which `free_port` cannot reserve. Simultaneous runs take turns.
+    fcntl.flock(context.cleanup.enter_context(open("/tmp/warbler-test-fixture-ports.lock", "a")), fcntl.LOCK_EX)
+    saved, expected = unpack(context, "0.9.0-cluster")
+    nodes = [node_on(context, name, saved / name, expected) for name in "abc"]
+    listeners = [socket.create_server(("127.0.0.1", port)) for port in expected["peer_ports"]]
+    before = directory_contents(nodes[0].data)
+    refusal = migrate(nodes[0], check=False)
+    for listener in listeners:
+        listener.close()
+    assert refusal.returncode == 1 and "node b is running" in " ".join(refusal.stderr.split()), refusal
+    assert directory_contents(nodes[0].data) == before
+
+    for node in nodes:
+        migrate(node)
+    for node in nodes:
+        node.launch()
+    for node in nodes:
+        node.wait_ready()
+    _await_stored_level(nodes[0])
+    room, uncommitted = expected["room"], expected["uncommitted"]
+    anna = Client(nodes[0].port, **expected["author"])
+    # The client repeats the request that received no response.
+    event = anna.send(room, uncommitted["transaction"], uncommitted["body"])
+    timeline = anna.sync(expected["sync_token"])["rooms"]["join"][room]["timeline"]["events"]
+    assert [one["event_id"] for one in timeline] == [event]
+    for node in nodes:
+        check_responses(node, expected["responses"])
+        contents = [content for _, content in read_messages(anna.clone(node.port), room)]
+        bodies = [content["body"] for content in contents if "body" in content]
+        assert sorted(bodies) == sorted([*expected["messages"], uncommitted["body"]])
+        node.cli("rebuild")
+        assert "E-LOG" not in node.log_text(), node.log_tail()
+
+
+@pytest.mark.timeout(300)
+def test_setup_migrates_a_single_node(context):
+    saved, expected = unpack(context, "0.9.0")
+    checkout, port = Checkout(context), free_port()
+    context.cleanup.callback(checkout.run, "--stop")
+    data = checkout.home / "data"
+    checkout.run("--server-name", SERVER_NAME, "--listen", f"127.0.0.1:{port}", "--data", str(data)).check_returncode()
+    checkout.run("--stop").check_returncode()
+    configuration = checkout.home / ".config/warbler"
+    checkout.cli("config", "set", configuration / "warbler.yaml", "partitions.count=2")
+    shutil.rmtree(data)
+    (saved / "data").rename(data)
+    (saved / "root.key").rename(configuration / "root.key")
+
+    done = checkout.run()
+    assert done.returncode == 0 and "The data directory was migrated" in done.stdout, done.stdout + done.stderr
+    author = expected["author"]
+    assert Client(port, **author).get("/_matrix/client/v3/account/whoami")["user_id"] == author["user"]
+    assert "migrated" not in checkout.run().stdout
