@@ -8,7 +8,9 @@ import GatewayCore
 import Homeserver
 package import MatrixModel
 package import Monitoring
+import MultiRaft
 import NodeStorage
+import Observability
 package import Platform
 import Primitives
 import Queries

@@ -134,7 +134,7 @@ final class TestNode: Sendable {
         view = ClusterView(
             node: node,
             admission: admission,
-            reports: try NodeReports(links, files.keyRings, configuration, logger),
+            reports: try NodeReports(links, configuration, logger),
             upgrades: UpgradeCoordinator(configuration, logger),
             auditMonitor: AuditDivergenceMonitor(links)
         )

@@ -64,10 +64,10 @@ extension ConsoleContext {
     }
 
     /// Returns the card of a list that has a total and an export.
-    func listCard(_ title: String, total: Int64?, next: String?, _ content: HTML) -> HTML {
+    func listCard(_ title: String, total: Int64, next: String?, _ content: HTML) -> HTML {
         card(
             title,
-            t("Total: \(number(total ?? 0))"),
+            t("Total: \(number(total))"),
             actions: [linkButton(t("Export CSV"), url(changing: ["format": "csv", "after": nil]))],
             "\(content)\(cursorPager(next: next))"
         )

@@ -3,6 +3,7 @@ import KeyFiles
 import KeyValue
 import MessageLog
 import Primitives
+import Projections
 import RocksKeyValue
 
 /// The conversion of a data directory's files to the authenticated formats.

@@ -50,7 +50,7 @@ struct AlertList: ParsableCommand {
 
     private struct Delivery: Encodable {
         let notifyingNode: String?
-        let heartbeat: String?
+        let heartbeat: String
         let channels: [AlertListResponse.Channel]
         let silences: [AlertSilenceResponse]
     }

@@ -113,7 +113,7 @@ struct HoldExport: ParsableCommand {
             case .completed(let export):
                 // An alias could move to another room during the export.
                 var resolved = self
-                resolved.room = export.roomID ?? room
+                resolved.room = export.roomID
                 try resolved.write(export.ticket)
             }
         } catch let failure as SystemFailure {

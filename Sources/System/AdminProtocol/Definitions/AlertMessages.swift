@@ -66,7 +66,7 @@ package struct AlertListResponse: Codable, Sendable {
     /// The node that sends the notifications, or nil while the nodes choose one.
     package let notifyingNode: String?
     /// The state of `alerts.heartbeat_url` as text, without the URL. Only the notifying node knows
-    /// the result of the last request. 
+    /// the result of the last request.
     package let heartbeat: String
 
     package init(

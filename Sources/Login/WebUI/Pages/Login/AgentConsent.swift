@@ -26,11 +26,6 @@ extension AccountCall {
             throw OAuthError(.invalidScope, "MCP is turned off on this server (`mcp.enabled`)")
         }
         guard isForMCP else { throw OAuthError(.invalidTarget, "resource must be \(mcp.resource)") }
-        do throws(MatrixError) {
-            try IntegrationStore(gateway).requireIntegrations()
-        } catch {
-            throw OAuthError(.invalidScope, error.message)
-        }
     }
 
     /// Returns the consent page. `fields` is the submitted form if the page reports a problem.

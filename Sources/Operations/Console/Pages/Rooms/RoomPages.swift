@@ -66,7 +66,7 @@ extension ConsolePage {
             actions: (isManageable ? c.roomButtons(id: id, isArchived: summary.archived) : [])
                 + [c.button(summary.held ? .liftHold : .placeHold, ["room": id])]
         )
-        let groups = (room.groups ?? []).map { group -> HTML in
+        let groups = room.groups.map { group -> HTML in
             c.titled(c.groupLink(group.name), c.t("Power level \(group.powerLevel)"))
         }
         let aliases = room.aliases.map { alias -> HTML in

@@ -104,7 +104,7 @@ private struct UserDetails {
                     "\(c.number(user.recoveryCodes))"
                 ),
                 (c.t("App passwords"), c.list(user.appPasswords)),
-                (c.t("Key backup"), c.yesOrNo(user.keyBackup == true)),
+                (c.t("Key backup"), c.yesOrNo(user.keyBackup)),
             ])
         )
     }

@@ -162,7 +162,7 @@ extension ConsoleContext {
 
     func status(of user: UserSummary) -> HTML {
         if user.lockPending == true { return badge(t("Lock pending"), .warning) }
-        let (label, tone) = appearance(of: user.status ?? .active)
+        let (label, tone) = appearance(of: user.status)
         return badge(label, tone)
     }
 
