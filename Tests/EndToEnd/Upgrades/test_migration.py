@@ -11,11 +11,10 @@ from itertools import count
 
 import pytest
 
-from harness.audit_log import line, lines
+from harness.audit_log import line
 from harness.checkout import Checkout
 from harness.compiler import compile_c
 from harness.directories import directory_contents
-from harness.eventually import eventually
 from harness.fixtures import check_responses, migrate, node_on, recorded_level, saved_node, unpack
 from harness.matrix import Client
 from harness.messages import read_messages
@@ -41,7 +40,6 @@ def _is_needed(node, *options):
 
 
 def _await_stored_level(node):
-    eventually(lambda: lines(node, "cluster.feature-level"), "the control partition records the level")
     line(node, "cluster.feature-level", before="1", after="2", trigger="migration")
 
 
