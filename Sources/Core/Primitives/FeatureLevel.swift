@@ -23,6 +23,10 @@ package struct FeatureLevel: Sendable, Hashable, Comparable, CustomStringConvert
     package static let test = FeatureLevel(latest.raw + 1)
     #endif
 
+    /// Whether a cluster that was created at this level can have issued tokens without an installation
+    /// mark. Development versions of release 0.10.0 did so at level 2. This condition is permanent.
+    package var mayBeginWithUnmarkedTokens: Bool { self <= FeatureLevel(2) }
+
     package static func < (left: Self, right: Self) -> Bool { left.raw < right.raw }
 
     package var description: String { "\(raw)" }

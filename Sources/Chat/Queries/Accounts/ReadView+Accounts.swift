@@ -96,9 +96,9 @@ extension ReadView {
         return isFound
     }
 
-    /// Returns whether the first release, whose tokens have no installation mark, created the cluster.
+    /// Returns whether a version whose tokens have no installation mark may have created the cluster.
     package func mayHaveUnmarkedTokens() throws -> Bool {
-        try reader(.control).wasCreatedByFirstRelease()
+        try reader(.control).initialFeatureLevel().mayBeginWithUnmarkedTokens
     }
 
     package func owner(of tokenMAC: [UInt8], in partition: PartitionID) throws -> TokenOwner? {

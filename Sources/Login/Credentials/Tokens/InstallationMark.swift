@@ -10,7 +10,7 @@ package struct InstallationMark: Sendable {
     /// The installation that issued a token.
     package enum Issuer: Sendable {
         case this, other
-        /// The token has no mark, because it is malformed or the first release issued it.
+        /// The token has no mark, because it is malformed or an early version issued it.
         case unknown
     }
 

@@ -183,7 +183,9 @@ package struct NodeFiles: Sendable {
         }
         keyRings = try NodeKeyRings(in: directory, root: root.secret, isNew: isNew)
         let peers = try PeersFile.read(keyRings.seal)
-        try FileAuthentication(keyRings, partitions: configuration.partitions.count).complete {
+        let migration = FileAuthentication(keyRings, partitions: configuration.partitions.count)
+        try migration.discardOutdatedRows()
+        try migration.complete {
             infoLog(.warning, "converting \($0) to the authenticated file format")
         }
         dataKeys = try Self.dataKeys(of: keyRings.node.ring)

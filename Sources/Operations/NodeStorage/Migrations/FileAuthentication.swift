@@ -28,6 +28,16 @@ struct FileAuthentication {
 
     var isComplete: Bool { keyRings.node.ring.authenticatedFiles == .all }
 
+    /// Deletes the state store if a development version of release 0.10.0 can have written it, so
+    /// that the node rebuilds it. Those versions derived fewer rows from the same log. Call this
+    /// before `complete`, for a directory that already has feature level 2.
+    func discardOutdatedRows() throws {
+        guard keyRings.node.ring.authenticatedFiles == .nothing else { return }
+        let path = keyRings.seal.directory + "/state"
+        try RecoveredDirectory.remove(path)
+        try NodeFiles.syncParentDirectory(of: path)
+    }
+
     /// Performs the remaining steps. The databases must be closed.
     func complete(willConvert: (_ path: String) -> Void) throws {
         guard !isComplete else { return }

@@ -52,9 +52,9 @@ extension StateReader {
         try self[keys.featureLevel]?.level ?? .first
     }
 
-    /// Returns whether release 0.9.0, which recorded no initial level, created the cluster. The
-    /// reader must belong to the control partition.
-    package func wasCreatedByFirstRelease() throws -> Bool {
-        try self[keys.initialFeatureLevel] == nil
+    /// Returns the level at which the cluster was created. The reader must belong to the control
+    /// partition.
+    package func initialFeatureLevel() throws -> FeatureLevel {
+        try self[keys.initialFeatureLevel]?.level ?? .first
     }
 }
