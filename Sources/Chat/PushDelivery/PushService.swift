@@ -39,7 +39,7 @@ package final class PushService: @unchecked Sendable {
     private static let backlogMax = 1_000
     /// The number of retries after which unreadable events are skipped.
     private static let readRetriesMax = 3
-    private static let readRetryMilliseconds = 1_000
+    private static let readBackoff = Backoff(from: 1_000, to: 64_000)
 
     private let settings: Settings
     private let readService: ReadService
@@ -144,7 +144,7 @@ package final class PushService: @unchecked Sendable {
                 for user in users { load(user) }
             } catch {
                 report(error)
-                led[partition] = due.adding(milliseconds: UInt64(5 * Self.readRetryMilliseconds))
+                led[partition] = due.adding(milliseconds: 5 * Self.readBackoff.first)
             }
         }
         // The job succeeds only while it pushes for every partition that this node leads.
@@ -223,7 +223,7 @@ package final class PushService: @unchecked Sendable {
             // A single failure is normal if a new key has not reached this node yet.
             if failures > 0 { report(error) }
             loadFailures[user] = failures + 1
-            throttle(user, milliseconds: Self.readRetryMilliseconds << min(failures, 6))
+            throttle(user, milliseconds: Int(Self.readBackoff.delay(afterFailures: failures + 1)))
             throttled[user] = true
             return
         }
@@ -426,7 +426,7 @@ package final class PushService: @unchecked Sendable {
             } catch {
                 guard entry.failures >= Self.readRetriesMax else {
                     sessions[user]?.backlog[0].failures += 1
-                    return throttle(user, milliseconds: Self.readRetryMilliseconds)
+                    return throttle(user, milliseconds: Int(Self.readBackoff.first))
                 }
                 report(error)
             }

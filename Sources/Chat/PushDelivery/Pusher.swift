@@ -120,7 +120,8 @@ struct Pusher {
     /// - Parameter seconds: The delay that the gateway requested with `Retry-After`.
     mutating func failed(retryAfter seconds: Int) -> Int {
         failures += 1
-        return 1_000 * min(600, max(seconds, 1 << min(failures - 1, 10)))
+        let delay = Backoff(from: 1, to: 600).delay(afterFailures: failures)
+        return 1_000 * min(600, max(seconds, Int(delay)))
     }
 }
 

@@ -13,7 +13,7 @@ package struct AlertEngine: Sendable {
     private static let renewalMilliseconds: UInt64 = 3_600_000
     /// The interval at which an unchanged ledger is sent again, because messages can be lost.
     private static let resendMilliseconds: UInt64 = 10_000
-    private static let retryMillisecondsMax: UInt64 = 60_000
+    private static let backoff = Backoff(from: 1_000, to: 60_000)
 
     private struct Failure: Sendable {
         var count: Int
@@ -219,7 +219,7 @@ package struct AlertEngine: Sendable {
         now: MonotonicTime
     ) {
         let count = (failures[channel]?.count ?? 0) + 1
-        let pause = min(UInt64(500) << min(count, 10), Self.retryMillisecondsMax, holdMilliseconds)
+        let pause = min(Self.backoff.delay(afterFailures: count), holdMilliseconds)
         failures[channel] = Failure(
             count: count,
             message: shortened(message, bytesMax: AlertReport.errorBytesMax),

@@ -23,8 +23,8 @@ package final class SearchIndexService: @unchecked Sendable {
     private static let invalidMarker = "/INVALID"
     private static let niceness: Int32 = 10
     private static let compactionMilliseconds = millisecondsPerDay
-    /// The longest pause between two attempts to build an index that keeps failing.
-    private static let pauseMillisecondsMax: UInt64 = 3_600_000
+    /// The pauses between the attempts to build an index that keeps failing.
+    private static let backoff = Backoff(from: 500, to: 3_600_000)
     /// While the node is busy with writes, only one in this many rounds indexes new messages.
     private static let busyRounds = 10
 
@@ -40,7 +40,7 @@ package final class SearchIndexService: @unchecked Sendable {
     /// The data key epoch that all files of the open store use, or nil if it is not known.
     private var epoch: UInt32?
     private var nextCompaction = MonotonicTime.now.adding(milliseconds: compactionMilliseconds)
-    private var pauseMilliseconds: UInt64 = 0
+    private var failures = 0
 
     /// Creates the service and registers its metrics.
     ///
@@ -97,8 +97,10 @@ package final class SearchIndexService: @unchecked Sendable {
         } catch {
             discard(writer, after: error)
             run.failWithoutLogging()
-            run.runAgain(after: .milliseconds(pauseMilliseconds))
-            pauseMilliseconds = min(2 * pauseMilliseconds + 500, Self.pauseMillisecondsMax)
+            failures += 1
+            // The first retry follows at once.
+            let pause = Self.backoff.delay(afterFailures: failures) - Self.backoff.first
+            run.runAgain(after: .milliseconds(pause))
         }
     }
 
@@ -128,7 +130,7 @@ package final class SearchIndexService: @unchecked Sendable {
         if MonotonicTime.now >= nextCompaction {
             // This removes the former versions of rebuilt blocks from the disk.
             nextCompaction = MonotonicTime.now.adding(milliseconds: Self.compactionMilliseconds)
-            pauseMilliseconds = 0
+            failures = 0
             try store.compactRange(from: [], to: [], in: .default, bottommost: false)
         }
         roundsSinceIndexing += 1

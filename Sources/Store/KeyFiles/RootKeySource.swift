@@ -63,7 +63,7 @@ extension RootKeySource {
         _ policy: RootKeyPolicy,
         retryingFor limitSeconds: Int
     ) throws(KeyError) -> RootKey {
-        var pause: UInt32 = 1
+        var backoffSeconds = Backoff(from: 1, to: 30)
         var waited: UInt32 = 0
         while true {
             do throws(KeyError) {
@@ -72,9 +72,9 @@ extension RootKeySource {
                 guard error.code == .keyProvider, waited < UInt32(limitSeconds) else {
                     throw error
                 }
+                let pause = UInt32(backoffSeconds.next())
                 _ = sleep(pause)
                 waited += pause
-                pause = min(pause * 2, 30)
             }
         }
     }

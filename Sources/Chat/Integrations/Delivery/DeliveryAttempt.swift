@@ -80,7 +80,8 @@ struct DeliveryAttempt: Sendable {
     /// reached this node yet. Retries therefore count only while the node is up to date.
     func awaitKeys(after retries: Int) async throws {
         if retries > 0 {
-            try await Task.sleep(for: .milliseconds(DeliveryQueue.pause(after: retries)))
+            let pause = DeliveryQueue.backoff.delay(afterFailures: retries + 1)
+            try await Task.sleep(for: .milliseconds(pause))
         }
         try await gateway.reading.awaitKeys()
     }

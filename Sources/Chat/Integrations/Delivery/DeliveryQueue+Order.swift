@@ -92,7 +92,7 @@ extension DeliveryQueue {
     func survey(at now: MonotonicTime) -> (due: [Pending], rooms: [RoomID: RoomSummary]) {
         let hasJustFailed =
             consecutiveFailures > 0 && !hasTimedOut
-            && now < failedAt.adding(milliseconds: Self.firstPauseMilliseconds)
+            && now < failedAt.adding(milliseconds: Self.backoff.first)
         let hasJustHung =
             hasTimedOut
             && slowTimes.contains {

@@ -13,8 +13,8 @@ extension DeliveryQueue {
     struct Stall {
         let since: MonotonicTime
         var nextQuietAt: MonotonicTime
-        /// The length of the next quiet period. It doubles, because the restart time is unknown.
-        var quietMilliseconds: UInt64 = 8_000
+        /// The lengths of the next quiet periods. They double, because the restart time is unknown.
+        var quietLengths = Backoff(from: 8_000, to: DeliveryQueue.backoff.limit)
         var isQuiet = false
     }
 
@@ -32,12 +32,10 @@ extension DeliveryQueue {
         if order != .concurrent, now >= stall.nextQuietAt,
             consecutiveFailures >= Self.failuresBeforeOvertaking, trial != nil
         {
-            let length = stall.quietMilliseconds
-            pausedUntil = max(pausedUntil, now.adding(milliseconds: length))
+            pausedUntil = max(pausedUntil, now.adding(milliseconds: stall.quietLengths.next()))
             stall.nextQuietAt = now.adding(
                 milliseconds: Self.quietIntervalFactor * pausedUntil.milliseconds(since: now)
             )
-            stall.quietMilliseconds = min(2 * length, Self.pauseMillisecondsMax)
             stall.isQuiet = true
         }
         self.stall = stall

@@ -55,8 +55,7 @@ package struct DeliveryQueue: Sendable {
         var suspectedAt: MonotonicTime?
     }
 
-    static let firstPauseMilliseconds: UInt64 = 250
-    static let pauseMillisecondsMax: UInt64 = 60_000
+    static let backoff = Backoff(from: 250, to: 60_000)
     private static let retryAfterSecondsMax: UInt16 = 3_600
     /// The time after which other rooms no longer wait for a response.
     static let slowMilliseconds: UInt64 = 3_000
@@ -121,11 +120,6 @@ package struct DeliveryQueue: Sendable {
     package init(_ cursor: DeliveryCursor, _ order: DeliveryOrder) {
         self.cursor = cursor
         self.order = order
-    }
-
-    /// Returns the delay in milliseconds after a number of earlier failures.
-    static func pause(after failures: Int) -> UInt64 {
-        min(firstPauseMilliseconds << min(failures, 16), pauseMillisecondsMax)
     }
 
     // MARK: Scheduling
@@ -208,7 +202,7 @@ package struct DeliveryQueue: Sendable {
         let waiting = Set(cursor.pending.compactMap { sender(of: $0) })
         faults = faults.filter {
             waiting.contains($0.key)
-                || now < $0.value.until.adding(milliseconds: Self.pauseMillisecondsMax)
+                || now < $0.value.until.adding(milliseconds: Self.backoff.limit)
         }
         // The probe shows that an outage is not the reason why the queue is full.
         guard isFull, let probeAcceptedAt,
@@ -407,7 +401,7 @@ package struct DeliveryQueue: Sendable {
         // Another kind of failure can be the beginning of an outage.
         if tried.kind != failure.kind { tried.suspectedAt = nil }
         // Without jitter, each retry could follow that of an event that crashes the receiver.
-        let pause = Self.pause(after: tried.count)
+        let pause = Self.backoff.delay(afterFailures: tried.count + 1)
         let jitter = pause > Self.slowMilliseconds ? generator.next() % (pause / 2) : 0
         tried.dueAt = now.adding(milliseconds: pause - jitter)
         (tried.kind, tried.count) = (failure.kind, tried.count + 1)

@@ -120,7 +120,9 @@ struct DeliveryWorker {
             }
             // The pause stays short, because the cause is in the cluster and not in the receiver.
             try? await Task.sleep(
-                for: .milliseconds(DeliveryQueue.pause(after: min(restarts / 4, 3)))
+                for: .milliseconds(
+                    DeliveryQueue.backoff.delay(afterFailures: min(restarts / 4 + 1, 4))
+                )
             )
             restarts += 1
         }
@@ -355,9 +357,9 @@ struct DeliveryWorker {
         var transaction = Transaction(id: id, events: [], ephemeral: ephemeral)
         transaction.staleKeyCounts = users
         if case .failed = await attempt.send(transaction) {
-            let pause = DeliveryQueue.pause(after: keyCountRetry.count)
+            let pause = DeliveryQueue.backoff.delay(afterFailures: keyCountRetry.count + 1)
             keyCountRetry = (keyCountRetry.count + 1, MonotonicTime.now.adding(milliseconds: pause))
-            try await Task.sleep(for: .milliseconds(DeliveryQueue.pause(after: 0)))
+            try await Task.sleep(for: .milliseconds(DeliveryQueue.backoff.first))
         } else {
             progress.scan.staleKeyCounts.subtract(users)
             keyCountRetry = (0, .zero)

@@ -112,15 +112,15 @@ struct KeyDestructionTracker: Sendable {
     private enum State: Sendable {
         /// A partition may still need the node.
         case needed
-        case requested(at: MonotonicTime?, retryInterval: UInt64)
+        case requested(at: MonotonicTime?, backoff: Backoff)
         /// The node has confirmed the destruction, which is to be recorded at this time.
         case confirmed(recordAt: MonotonicTime)
         case recording
     }
 
-    /// The maximum retry interval, in nanoseconds. A node that does not respond is probably
+    /// The retry intervals, in nanoseconds. A node that does not respond is probably
     /// switched off, so requests back off exponentially.
-    private static var retryIntervalMax: UInt64 { 60_000_000_000 }
+    private static let backoff = Backoff(from: KeyRingSync.retransmitInterval, to: 60_000_000_000)
 
     private var states: [NodeID: State] = [:]
     private var membersQueriedAt: MonotonicTime?
@@ -155,7 +155,7 @@ struct KeyDestructionTracker: Sendable {
         isQueryPending = false
         for (node, state) in states {
             guard case .needed = state, try isFree(node) else { continue }
-            states[node] = .requested(at: nil, retryInterval: KeyRingSync.retransmitInterval)
+            states[node] = .requested(at: nil, backoff: Self.backoff)
         }
     }
 
@@ -200,8 +200,8 @@ struct KeyDestructionTracker: Sendable {
                         )
                     )
                 }
-            case .requested(let last, var retryInterval)?:
-                if last == nil || now >= last!.adding(nanoseconds: retryInterval) {
+            case .requested(let last, var backoff)?:
+                if last == nil || now >= last!.adding(nanoseconds: backoff.first) {
                     pendingMessages.append(
                         KeyDestructionRequest(
                             ring.clusterID,
@@ -210,11 +210,11 @@ struct KeyDestructionTracker: Sendable {
                             isDone: false
                         )
                     )
-                    if last != nil { retryInterval = min(retryInterval * 2, Self.retryIntervalMax) }
-                    states[node] = .requested(at: now, retryInterval: retryInterval)
-                    due = min(due ?? .distantFuture, now.adding(nanoseconds: retryInterval))
+                    if last != nil { _ = backoff.next() }
+                    states[node] = .requested(at: now, backoff: backoff)
+                    due = min(due ?? .distantFuture, now.adding(nanoseconds: backoff.first))
                 } else {
-                    due = min(due ?? .distantFuture, last!.adding(nanoseconds: retryInterval))
+                    due = min(due ?? .distantFuture, last!.adding(nanoseconds: backoff.first))
                 }
             case .confirmed(let time)?: due = min(due ?? .distantFuture, time)
             case .recording?, nil: break

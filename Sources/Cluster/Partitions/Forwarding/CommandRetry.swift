@@ -18,11 +18,8 @@ package struct CommandRetry: Sendable {
         case giveUp(String)
     }
 
-    private static let firstPauseMilliseconds: UInt64 = 5
-    private static let pauseMillisecondsMax: UInt64 = 500
-
     private let timeoutMilliseconds: UInt64
-    private var pauseMilliseconds = CommandRetry.firstPauseMilliseconds
+    private var backoff = Backoff(from: 5, to: 500)
     /// Set at the first failure. Most commands never fail and so never read the clock.
     private var deadline: MonotonicTime?
 
@@ -46,9 +43,8 @@ package struct CommandRetry: Sendable {
         let now = now()
         let deadline = self.deadline ?? now.adding(milliseconds: timeoutMilliseconds)
         self.deadline = deadline
-        let pause = pauseMilliseconds
+        let pause = backoff.first
         guard now.adding(milliseconds: pause) < deadline else { return .giveUp(reason) }
-        pauseMilliseconds = min(2 * pause, Self.pauseMillisecondsMax)
-        return .sendAgain(afterMilliseconds: pause)
+        return .sendAgain(afterMilliseconds: backoff.next())
     }
 }

@@ -54,7 +54,7 @@ package struct ImpairmentDetector: Sendable {
     /// The amount of evidence at which this node is persistently slow.
     private static let evidenceMillisecondsMax: UInt64 = 3_000
     /// The time without symptoms that ends an impairment. It doubles with each relapse.
-    private static let recoveryRange: ClosedRange<UInt64> = 10_000...160_000
+    private static let recovery = Backoff(from: 10_000, to: 160_000)
     /// An impairment that begins within this time after the previous one is a relapse.
     private static let relapseMilliseconds: UInt64 = 600_000
     /// The age up to which a report describes the disk and the process of its sender.
@@ -70,7 +70,7 @@ package struct ImpairmentDetector: Sendable {
     private var lastRound: MonotonicTime?
     /// A leaky bucket that fills while this node has a symptom.
     private var evidenceMilliseconds: UInt64 = 0
-    private var recoveryMilliseconds = ImpairmentDetector.recoveryRange.lowerBound
+    private var relapses = 0
     private var lastSymptomAt = MonotonicTime.zero
     private var recoveredAt: MonotonicTime?
     package private(set) var status = ImpairmentStatus()
@@ -168,17 +168,16 @@ package struct ImpairmentDetector: Sendable {
         if !isReplaceable {
             own.impairment = nil
         } else if own.impairment != nil {
-            guard now.milliseconds(since: lastSymptomAt) >= recoveryMilliseconds else { return }
+            let required = Self.recovery.delay(afterFailures: relapses + 1)
+            guard now.milliseconds(since: lastSymptomAt) >= required else { return }
             own.impairment = nil
             recoveredAt = now
         } else if own.isSlow, let found {
             own.impairment = found
             guard let recovered = recoveredAt else { return }
             recoveredAt = nil
-            recoveryMilliseconds =
-                now.milliseconds(since: recovered) < Self.relapseMilliseconds
-                ? min(2 * recoveryMilliseconds, Self.recoveryRange.upperBound)
-                : Self.recoveryRange.lowerBound
+            let isRelapse = now.milliseconds(since: recovered) < Self.relapseMilliseconds
+            relapses = isRelapse ? relapses + 1 : 0
         }
     }
 

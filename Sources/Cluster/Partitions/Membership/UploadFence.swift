@@ -19,9 +19,8 @@ package struct UploadPause: Hashable, Sendable {
 struct UploadFence: Sendable {
     /// The length of a pause. It is shorter than the time for which a command is retried.
     private static let pauseTicks: UInt64 = 30
-    /// The time between the starts of the first two pauses. It doubles with each further pause.
-    private static let periodTicks: UInt64 = 100
-    private static let doublingsMax = 5
+    /// The times between the starts of consecutive pauses.
+    private static let periodTicks = Backoff(from: 100, to: 3_200)
 
     /// The index of the last upload that this leader has proposed.
     var lastUpload = LogIndex.zero
@@ -34,9 +33,8 @@ struct UploadFence: Sendable {
     fileprivate mutating func pause(at tick: UInt64, awaiting nodes: [NodeID]) {
         var retries = 0
         // A much older pause belongs to a change that was abandoned.
-        if let last = lastPause, tick < last.startTick + 2 * (Self.periodTicks << Self.doublingsMax)
-        {
-            let period = Self.periodTicks << min(last.retries, Self.doublingsMax)
+        if let last = lastPause, tick < last.startTick + 2 * Self.periodTicks.limit {
+            let period = Self.periodTicks.delay(afterFailures: last.retries + 1)
             guard tick >= last.startTick + period else { return }
             retries = last.retries + 1
         }

@@ -167,7 +167,7 @@ final class Dialer {
         case .open(_, let since):
             // A connection that fails soon after it was established does not reset the backoff.
             let held = NIODeadline.now() - since
-            let wasGood = held >= .milliseconds(context.settings.retryMilliseconds.upperBound)
+            let wasGood = held >= .milliseconds(Int64(context.settings.backoff.limit))
             failures = wasGood ? 1 : failures + 1
         }
         sendQueue.close()
@@ -179,8 +179,7 @@ final class Dialer {
     /// The exponential backoff in milliseconds. Jitter prevents all nodes from reconnecting at the
     /// same time.
     private var backoff: Int64 {
-        let range = context.settings.retryMilliseconds
-        let longest = min(range.upperBound, range.lowerBound << Int64(min(failures - 1, 16)))
+        let longest = Int64(context.settings.backoff.delay(afterFailures: failures))
         return Int64.random(in: longest / 2...longest)
     }
 

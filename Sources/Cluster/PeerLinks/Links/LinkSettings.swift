@@ -10,8 +10,8 @@ package struct LinkSettings: Sendable {
     package var connectMilliseconds: Int64 = 2_000
     /// The time allowed for the handshake after connecting.
     package var handshakeMilliseconds: Int64 = 5_000
-    /// The reconnection backoff, which doubles from the lower bound to the upper bound.
-    package var retryMilliseconds: ClosedRange<Int64> = 50...1_000
+    /// The delays before a link reconnects.
+    let backoff = Backoff(from: 50, to: 1_000)
     /// The time after which unacknowledged data closes a connection. By default, TCP would retry
     /// for about 15 minutes, at growing intervals during a network partition.
     package var unacknowledgedMilliseconds = 4_000

@@ -164,7 +164,7 @@ extension AccountService {
             entry.failures = min(entry.failures, failuresMax / 2)
         }
         guard entry.failures < failuresMax else { return gateway.reportError(error, "notice") }
-        let pause = min(UInt64(500) << UInt64(entry.failures), 60_000)
+        let pause = Backoff(from: 1_000, to: 60_000).delay(afterFailures: entry.failures)
         gateway.timers.schedule(afterMilliseconds: pause) { [weak self, entry] in
             guard let self else { return }
             if notices.withLock({ $0.send(entry) }) == .send { sendNotices() }

@@ -21,7 +21,6 @@ enum StorageTimes {
 /// The retries of a command, such as a restore, on one remote. They are reported on standard error.
 /// A node does not use them, because it reports each failure and has its own schedule.
 final class StorageRetries: Sendable {
-    private static let pauseMillisecondsMax: UInt32 = 4_000
     private static let reportMilliseconds: UInt64 = 30_000
 
     private struct State {
@@ -38,7 +37,7 @@ final class StorageRetries: Sendable {
 
     /// Repeats `attempt` while it fails with a transient error and time remains.
     func run<Value>(_ attempt: () throws -> Value) throws -> Value {
-        var pauseMilliseconds: UInt32 = 250
+        var backoff = Backoff(from: 250, to: 4_000)
         var deadline = MonotonicTime.distantFuture
         while true {
             do {
@@ -51,8 +50,7 @@ final class StorageRetries: Sendable {
             } catch let error as StorageError where error.isTransient {
                 deadline = min(deadline, record(error))
                 guard MonotonicTime.now < deadline else { throw error }
-                usleep(pauseMilliseconds * 1_000)
-                pauseMilliseconds = min(2 * pauseMilliseconds, Self.pauseMillisecondsMax)
+                usleep(UInt32(backoff.next()) * 1_000)
             }
         }
     }

@@ -79,7 +79,9 @@ package struct EmailSchedule: Sendable {
         let activeMax = isPrimary && outage == nil ? Self.activeMax : 1
         guard active < activeMax, inFlight.count < Self.inFlightMax else { return nil }
         let resumption = outage.map {
-            $0.last.adding(milliseconds: backoff(500, $0.count, max: 15_000))
+            $0.last.adding(
+                milliseconds: Backoff(from: 500, to: 15_000).delay(afterFailures: $0.count)
+            )
         }
         let maySend = canSend && now >= resumption ?? now
         let isNearlyFull = inFlight.count >= Self.inFlightMax - Self.reservedCount
@@ -139,15 +141,18 @@ extension QueuedEmail {
         replyCode: UInt64?,
         at time: WallTime
     ) -> EmailProgress {
+        let attempts = progress.attempts
         let (state, pause): (EmailProgress.State, UInt64) =
             switch outcome {
             case .sent: (.sent, 0)
             case .refused: (.refused, Self.failureMilliseconds)
-            case .deferred: (.waiting, backoff(5_000, progress.attempts, max: 900_000))
-            case .unavailable: (.waiting, backoff(1_000, progress.attempts, max: 30_000))
+            case .deferred:
+                (.waiting, Backoff(from: 5_000, to: 900_000).delay(afterFailures: attempts))
+            case .unavailable:
+                (.waiting, Backoff(from: 1_000, to: 30_000).delay(afterFailures: attempts))
             }
         let dueAt = time.adding(milliseconds: pause)
-        return EmailProgress(state, attempts: progress.attempts, dueAt: dueAt, replyCode: replyCode)
+        return EmailProgress(state, attempts: attempts, dueAt: dueAt, replyCode: replyCode)
     }
 
     /// Returns the progress that extends the claim of a slow attempt, or nil if it is too early.
@@ -176,9 +181,4 @@ extension QueuedEmail {
         next.dueAt = time.adding(milliseconds: Self.claimMilliseconds)
         return next
     }
-}
-
-/// Returns a pause in milliseconds that doubles with each failure after the first.
-private func backoff(_ first: UInt64, _ failures: UInt64, max limit: UInt64) -> UInt64 {
-    min((first << min(failures, 20)) / 2, limit)
 }
