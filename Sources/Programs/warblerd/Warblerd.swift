@@ -282,16 +282,13 @@ struct Warblerd: ParsableCommand {
                 (String(setting[..<equals]), String(setting[setting.index(after: equals)...]))
             )
         }
-        let variables = environment()
         var loaded = try Configuration.load(
             file: config,
-            environment: variables,
-            overrides: overrides
+            environment: environment(),
+            overrides: overrides,
+            // Offline commands run no background work, and the CLI starts them without this option.
+            rejectsTestingSettings: offline == nil && !allowTestingSettings
         )
-        // Offline commands run no background work, and the CLI starts them without this option.
-        if offline == nil, !allowTestingSettings {
-            try loaded.rejectTestingSettings(environment: variables)
-        }
         if bench {
             guard loaded.listen.allSatisfy(\.isLoopback) else {
                 throw ValidationError(

@@ -46,7 +46,7 @@ extension Configuration {
 
     /// Throws an error for each test-only setting that differs from its default, unless the
     /// environment contains `WARBLER_ALLOW_TESTING_SETTINGS=1`.
-    package func rejectTestingSettings(environment: [String: String]) throws(ConfigurationErrors) {
+    func rejectTestingSettings(environment: [String: String]) throws(ConfigurationErrors) {
         guard environment["WARBLER_ALLOW_TESTING_SETTINGS"] != "1" else { return }
         let defaults = Configuration()
         let errors = ConfigurationSchema.testing.settings

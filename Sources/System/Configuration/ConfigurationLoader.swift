@@ -11,19 +11,21 @@ extension Configuration {
     /// - Parameter environment: Names without `__`, such as `WARBLER_ROOT_KEY`, are ignored unless
     ///   they are the name of a setting with a single underscore as the separator.
     /// - Parameter overrides: Dotted keys and their values from the command line.
+    /// - Parameter rejectsTestingSettings: Whether a test-only setting is an error, as it is for a
+    ///   node that starts.
     /// - Throws: All errors at once.
     package static func load(
         file: String?,
         environment: [String: String] = [:],
-        overrides: [(key: String, value: String)] = []
+        overrides: [(key: String, value: String)] = [],
+        rejectsTestingSettings: Bool = false
     ) throws(ConfigurationErrors) -> Configuration {
         var loader = ConfigurationLoader()
         if let file { loader.read(file: file) }
-        return try loader.finish(
-            environment,
-            overrides,
-            directory: file.map(parentDirectory) ?? "."
-        )
+        let directory = file.map(parentDirectory) ?? "."
+        let loaded = try loader.finish(environment, overrides, directory: directory)
+        if rejectsTestingSettings { try loaded.rejectTestingSettings(environment: environment) }
+        return loaded
     }
 
     /// Loads the configuration from YAML text. Error messages refer to the text as `name`.

@@ -153,12 +153,20 @@ struct DoctorCommand: ParsableCommand {
     /// Runs the checks in this process if no local node is listening. Otherwise, returns nil.
     private func stoppedNode() throws -> StoppedNode? {
         guard try node.login() == nil else { return nil }
-        let loaded = node.configurationFile.map { file in
-            Result { () throws(ConfigurationErrors) in
-                try Configuration.load(file: file, environment: environment())
+        func load(strictly: Bool) -> Result<Configuration, ConfigurationErrors>? {
+            node.configurationFile.map { file in
+                Result { () throws(ConfigurationErrors) in
+                    try .load(
+                        file: file,
+                        environment: environment(),
+                        rejectsTestingSettings: strictly
+                    )
+                }
             }
         }
-        let settings = try? loaded?.get()
+        let loaded = load(strictly: true)
+        // Test-only settings prevent the next start, but not the other checks.
+        let settings = (try? loaded?.get()) ?? (try? load(strictly: false)?.get())
         let path = node.socket ?? environmentValue("WARBLER_SOCKET") ?? settings?.adminSocketPath
         guard path != nil || loaded != nil else { return nil }
         if let path, !isAbandoned(socket: path) { return nil }
@@ -167,16 +175,9 @@ struct DoctorCommand: ParsableCommand {
                 ? "No configuration file was found. Pass --config FILE."
                 : "The configuration is invalid."
         )
-        let next = loaded.map { loaded in
-            Result { () throws(ConfigurationErrors) -> Configuration in
-                let next = try loaded.get()
-                try next.rejectTestingSettings(environment: environment())
-                return next
-            }
-        }
         var snapshot = DoctorSnapshot(
             configuration: settings.map { .success($0) } ?? .failure(missing),
-            next: next.map { .success($0) } ?? .failure(missing),
+            next: loaded.map { .success($0) } ?? .failure(missing),
             nodeState: path == nil
                 ? "The admin socket is unknown. Pass --socket PATH." : "The node is not running."
         )

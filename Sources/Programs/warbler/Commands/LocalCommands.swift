@@ -259,9 +259,11 @@ private func load(
         )
     }
     do throws(ConfigurationErrors) {
-        let loaded = try Configuration.load(file: file, environment: environment())
-        if !allowsTesting { try loaded.rejectTestingSettings(environment: environment()) }
-        return loaded
+        return try Configuration.load(
+            file: file,
+            environment: environment(),
+            rejectsTestingSettings: !allowsTesting
+        )
     } catch {
         if node.json {
             let rows = error.errors.map { item -> JSONValue in
