@@ -32,9 +32,7 @@ package struct SetBackupWindow: CommandPayload {
         in decider: inout Decider,
         _ context: DecisionContext
     ) throws -> Decision {
-        guard BackupWindowRow.allowedDays.contains(days) else {
-            return .rejected(.invalidParam("The backup window must be 1 to 36,500 days long"))
-        }
+        guard BackupWindowRow.allowedDays.contains(days) else { return .invalidBackupWindow }
         let old = try decider.rows.backupWindow(at: context.now)
         guard mayShorten || days >= old.days else {
             return .rejected(
@@ -49,5 +47,12 @@ package struct SetBackupWindow: CommandPayload {
             shortenedAt: mayShorten ? context.now : old.shortenedAt
         )
         return .append([.backupWindowSet(BackupWindowSet(row))], .done)
+    }
+}
+
+extension Decision {
+    /// The rejection of a length outside `BackupWindowRow.allowedDays`.
+    static var invalidBackupWindow: Decision {
+        .rejected(.invalidParam("The backup window must be 1 to 36,500 days long"))
     }
 }

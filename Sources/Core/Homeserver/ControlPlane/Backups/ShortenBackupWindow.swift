@@ -51,9 +51,7 @@ package struct ShortenBackupWindow: CommandPayload {
         in decider: inout Decider,
         _ context: DecisionContext
     ) throws -> Decision {
-        guard BackupWindowRow.allowedDays.contains(days) else {
-            return .rejected(.invalidParam("The backup window must be 1 to 36,500 days long"))
-        }
+        guard BackupWindowRow.allowedDays.contains(days) else { return .invalidBackupWindow }
         var current = try decider.rows.backupWindow(at: context.now)
         // A change can shorten the window of an earlier timeline and lengthen the current one.
         current.days = max(current.days, days)
