@@ -91,7 +91,7 @@ struct BackupDrillCommand: ParsableCommand {
         }
         let server: DrillServer
         do { server = try DrillServer(in: fullPath(parent)) } catch {
-            throw Outcome.fail(Self.message(error), Outcome.refused)
+            throw Outcome.fail("\(error)", Outcome.refused)
         }
         defer { server.remove() }
         var result = DrillResultRequest(target: location, beganAt: Int64(WallTime.now.milliseconds))
@@ -105,7 +105,7 @@ struct BackupDrillCommand: ParsableCommand {
                     Outcome.interrupted
                 )
             }
-            let reason = Self.message(error)
+            let reason = "\(error)"
             // Record the failure in the cluster, so that all administrators see it in the backup
             // status.
             result.error = reason
@@ -117,10 +117,6 @@ struct BackupDrillCommand: ParsableCommand {
         if asOf.time == nil { _ = try node.call(\.backupNoteDrill, result) }
     }
 
-    private static func message(_ error: any Error) -> String {
-        (error as? DrillServer.DrillError)?.message ?? "\(error)"
-    }
-
     private func drill(
         on server: DrillServer,
         with recoveryFile: String,
@@ -130,9 +126,8 @@ struct BackupDrillCommand: ParsableCommand {
         Terminal.note("Restoring the backup into a temporary directory in \(parent)\n")
         let restored = try server.restore(with: recoveryFile, from: location, asOf: asOf.time)
         if let count = restored["corrupt_files"]?.integer, count > 0 {
-            throw DrillServer.DrillError(
-                message:
-                    "\(count) uploaded files are corrupt; run `warbler backup verify` for details"
+            throw SetupError(
+                "\(count) uploaded files are corrupt; run `warbler backup verify` for details"
             )
         }
         Terminal.note("Starting a temporary server from the restored data\n")

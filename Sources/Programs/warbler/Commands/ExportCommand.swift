@@ -49,8 +49,7 @@ struct ExportCommand: ParsableCommand {
             let reader = try SnapshotReader(from, with: key.credentials)
             try export(reader.manifest)
         } catch {
-            let reason = (error as? DrillServer.DrillError)?.message ?? "\(error)"
-            throw Outcome.fail("Nothing was exported from \(from): \(reason)", Outcome.refused)
+            throw Outcome.fail("Nothing was exported from \(from): \(error)", Outcome.refused)
         }
     }
 

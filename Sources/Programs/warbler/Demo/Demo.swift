@@ -88,7 +88,7 @@ struct Demo {
         let led = status.nodes.first { $0.name == victim.name }?.leaderCount ?? 0
         conversation.hurry(Self.burst)
         try cluster.wait(for: "messages") { conversation.hurried <= Self.burst * 3 / 4 }
-        cluster.kill([2])
+        cluster.kill([victim])
         let time = WallTime.now
         Terminal.show("Killed node \(victim.name), the leader of \(counted(led, "partition")).")
         conversation.hurry(Self.burst / 2)
@@ -104,7 +104,7 @@ struct Demo {
     }
 
     private mutating func start() throws {
-        let stopped = cluster.stoppedNodes().map { cluster.nodes[$0] }
+        let stopped = cluster.stoppedNodes()
         guard !stopped.isEmpty else { return Terminal.show("All nodes are running.") }
         try cluster.start()
         try cluster.waitUntilRedundant()

@@ -27,6 +27,16 @@ func runTool(_ arguments: [String]) throws -> String {
     return output
 }
 
+/// Checks a condition until it holds, and returns false if the time limit expires first.
+func waitUntil(seconds: UInt64?, _ condition: () throws -> Bool) rethrows -> Bool {
+    let deadline = seconds.map { MonotonicTime.now.adding(milliseconds: $0 * 1_000) }
+    while try !condition() {
+        guard MonotonicTime.now < deadline ?? .distantFuture else { return false }
+        usleep(100_000)
+    }
+    return true
+}
+
 var homeDirectory: String {
     environmentValue("HOME") ?? getpwuid(geteuid()).map { String(cString: $0.pointee.pw_dir) }
         ?? "/"

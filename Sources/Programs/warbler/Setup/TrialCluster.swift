@@ -8,7 +8,7 @@ import Primitives
 /// The nodes on this machine: the installed node, and those that `--nodes` has added to it.
 struct TrialCluster {
     static let sizeMax = 7
-    private static let waitMilliseconds: UInt64 = 120_000
+    private static let waitSeconds: UInt64 = 120
 
     let first: Installation
     /// The regions to assign to the nodes, or nil to leave their locations unchanged.
@@ -94,7 +94,10 @@ struct TrialCluster {
     /// Waits until the new nodes, which join as learners, have become voters.
     private func waitForVoters(_ configuration: Configuration) {
         Terminal.show("Waiting until the cluster can tolerate a node failure.")
-        if !poll({ (try? configuration.call(\.clusterCanStop, CanStopRequest())) != nil }) {
+        let isRedundant = waitUntil(seconds: Self.waitSeconds) {
+            (try? configuration.call(\.clusterCanStop, CanStopRequest())) != nil
+        }
+        if !isRedundant {
             Terminal.show("Warning: the new nodes are still copying data. Do not stop a node yet.")
         }
     }
@@ -104,27 +107,17 @@ struct TrialCluster {
         Terminal.show("Waiting until the cluster meets its survival goal.")
         // Nodes report their locations in the background. If one does not, the policy is refused.
         let zones = Set(([1] + numbers).map { regions.location(of: $0).zone })
-        _ = poll {
+        _ = waitUntil(seconds: Self.waitSeconds) {
             let status = try? configuration.call(\.clusterStatus, ClusterStatusRequest())
             return zones.isSubset(of: status?.nodes.compactMap(\.zone) ?? [])
         }
         _ = try configuration.call(\.clusterPlacementSet, regions.policy)
-        let isMet = poll {
+        let isMet = waitUntil(seconds: Self.waitSeconds) {
             (try? configuration.call(\.clusterPlacement, NoArguments()))?.goalMet == true
         }
         if !isMet {
             Terminal.show("Warning: the goal is not met yet. Check `warbler cluster status`.")
         }
-    }
-
-    /// Checks a condition until it holds, and returns false if the time limit expires first.
-    private func poll(_ condition: () -> Bool) -> Bool {
-        let deadline = MonotonicTime.now.adding(milliseconds: Self.waitMilliseconds)
-        while !condition() {
-            guard MonotonicTime.now < deadline else { return false }
-            usleep(250_000)
-        }
-        return true
     }
 
     func stop() throws { for node in nodes.reversed() { try node.stop() } }
