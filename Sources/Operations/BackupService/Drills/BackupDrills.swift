@@ -281,7 +281,7 @@ package final class BackupDrills: Sendable {
         }
         drill.messages = UInt64(try sample.open(with: source.node))
         try DrillMediaCheck(source: source, target: place, manifest: manifest).check {
-            try checkNotStopped()
+            [self] in try checkNotStopped()
         }
     }
 

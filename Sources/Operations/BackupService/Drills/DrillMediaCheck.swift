@@ -28,7 +28,7 @@ struct DrillMediaCheck {
     }
 
     /// Throws if files are missing or corrupt, after shipping again those that have a copy.
-    func check(_ checkNotStopped: () throws -> Void) throws {
+    func check(_ checkNotStopped: @escaping @Sendable () throws -> Void) throws {
         var found = try compareListing()
         if found.missing.count > manifest.files.waiting {
             // This node may not have applied recent deletions yet. Files belong to accounts.
@@ -44,20 +44,17 @@ struct DrillMediaCheck {
             read += file.bytes
             sample.append(file)
         }
-        for start in stride(from: 0, to: sample.count, by: ParallelTransfers.countMax) {
+        let damaged = try ParallelTransfers.map(sample) { [source, target] file -> StoredBlob? in
             try checkNotStopped()
-            let batch = Array(sample[start...].prefix(ParallelTransfers.countMax))
-            let damaged = try ParallelTransfers.map(batch) { [source, target] file -> StoredBlob? in
-                do {
-                    return try target.isIntact(file.blob, bytes: file.bytes) ? nil : file
-                } catch {
-                    // The file was deleted meanwhile, both locally and in the backup.
-                    guard try source.node.references(file) else { return nil }
-                    throw error
-                }
+            do {
+                return try target.isIntact(file.blob, bytes: file.bytes) ? nil : file
+            } catch {
+                // The file was deleted meanwhile, both locally and in the backup.
+                guard try source.node.references(file) else { return nil }
+                throw error
             }
-            wrong += damaged.compactMap { $0 }
         }
+        wrong += damaged.compactMap { $0 }
         guard let first = wrong.first else { return }
         var repaired = 0
         for file in wrong {

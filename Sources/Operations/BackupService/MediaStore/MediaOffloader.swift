@@ -31,8 +31,8 @@ final class MediaOffloader {
     private var verified: [PartitionID: Set<StoredBlob>] = [:]
     /// The missing or corrupt objects.
     private var damaged: Set<StoredBlob> = []
-    /// The damaged objects that the current round of repairs has yet to try, the next one last.
-    private var repairQueue: [StoredBlob] = []
+    /// The damaged objects that the current round of repairs has yet to try.
+    private var repairQueue = TransferQueue<StoredBlob>()
     private var retryAt = MonotonicTime.zero
     private var waitsForBackup = false
     private var part = UInt8.random(in: 0..<parts)
@@ -218,7 +218,7 @@ final class MediaOffloader {
         guard let first = new.first else { return }
         // Cached files come first, because an eviction may destroy the last copy.
         _ = new.partition { store.library.directory.has($0.blob) }
-        if queuesRepair { repairQueue += new }
+        if queuesRepair { repairQueue.add(new) }
         urgentChecks = Self.parts
         store.logDamage(count: new.count, example: bucket.name(of: first.blob))
         publish()
@@ -227,9 +227,9 @@ final class MediaOffloader {
     /// Verifies suspected objects, and replaces damaged ones with any node's copy.
     private func repair(_ run: JobRun) throws {
         let state = try currentState()
-        if repairQueue.isEmpty, retryAt <= .now { repairQueue = Array(damaged) }
+        if repairQueue.isEmpty, retryAt <= .now { repairQueue.add(damaged) }
         let suspects = store.suspects.withLock { Array($0.prefix(Self.repairsPerPass)) }
-        let due = (0..<Self.repairsPerPass).compactMap { _ in repairQueue.popLast() }
+        let due = (0..<Self.repairsPerPass).compactMap { _ in repairQueue.next(at: .now) }
         let (begun, startsPause) = (MonotonicTime.now, !due.isEmpty || damaged.isEmpty)
         defer {
             // Objects whose requests time out must not occupy the offloader.

@@ -32,13 +32,11 @@ package final class FileRestorer: Sendable {
         let opened = Shared<[Result<BackupTarget, any Error>]?>(nil)
         /// The files that are missing or corrupt in all sources.
         let absent = Shared<Set<Digest>>([])
-        /// The time of the last failed download of each file.
-        let failed = Shared<[Digest: MonotonicTime]>([:])
         let error = Shared<String?>(nil)
         /// The start of the current pass, and the number of files that it has completed.
         let pass = Shared((start: MonotonicTime.now, count: 0))
-        /// The files whose downloads clients or other nodes wait for, newest last.
-        let requested = Shared<[Digest]>([])
+        /// The files whose downloads clients or other nodes wait for, and all failures.
+        let queue = Shared(TransferQueue<Digest>())
         let waiters = Shared<[Digest: [Waiter]]>([:])
         let pool = WorkerPool(name: "restore", threads: FileRestorer.requestThreads)
 
@@ -165,12 +163,10 @@ package final class FileRestorer: Sendable {
     /// Tries each missing file once. If none is left to try, it deletes the credentials.
     private func downloadAll(_ current: Session, _ run: JobRun) throws {
         // A series of files that always fail must not end every pass at the same place.
-        let failed = current.failed.withLock { $0 }
+        let queue = current.queue.withLock { $0 }
         let missing = try replicator.missingFiles()
         let isOnRequest = try source.node.mediaStoreState()?.row.phase == .active
-        let files = missing.filter { !isOnRequest || failed[$0] != nil }.sorted {
-            (failed[$0] ?? .zero) < (failed[$1] ?? .zero)
-        }
+        let files = queue.ordered(missing.filter { !isOnRequest || queue.hasFailed($0) })
         if !isOnRequest { current.pass.withLock { $0 = (.now, 0) } }
         let failures = Shared<(last: (any Error)?, consecutive: Int)>((nil, 0))
         try ParallelTransfers.map(files) { [self] (blob: Digest) -> Void in
@@ -179,7 +175,7 @@ package final class FileRestorer: Sendable {
                 try download(blob, current)
                 failures.withLock { $0.consecutive = 0 }
             } catch {
-                current.failed.withLock { $0[blob] = MonotonicTime.now }
+                current.queue.withLock { $0.recordFailure(of: blob, retryAt: .now) }
                 // One unreadable file must not delay the others, but an outage ends the pass.
                 let count = failures.withLock { failures in
                     failures = (error, failures.consecutive + 1)
@@ -241,12 +237,12 @@ package final class FileRestorer: Sendable {
         }
         guard let earlier else { return done(false) }
         guard earlier == 0 else { return }
-        current.requested.withLock { $0.append(blob) }
+        current.queue.withLock { $0.add([blob]) }
         current.pool.submit { [self] in
-            let next = current.requested.withLock { $0.removeLast() }
+            guard let next = current.queue.withLock({ $0.next(at: .now) }) else { return }
             // The job reports the error when it tries the same file.
             let isSettled = isCurrent(current) && (try? download(next, current)) != nil
-            if !isSettled { current.failed.withLock { $0[next] = .now } }
+            if !isSettled { current.queue.withLock { $0.recordFailure(of: next, retryAt: .now) } }
             let waiters = current.waiters.withLock { $0.removeValue(forKey: next) }
             for waiter in waiters ?? [] { waiter(isSettled) }
         }

@@ -27,12 +27,10 @@ final class MediaShipper: Sendable {
         var inventory: MediaInventory
         /// The pending files that the inventory omits, or nil once the target has been listed.
         var inherited: BackupManifest.Files?
-        /// The pending files that the current round has yet to try, oldest last.
-        var queue: [StoredBlob] = []
+        /// The pending files that the current round has yet to try, oldest first.
+        var queue = TransferQueue<StoredBlob>()
         /// The sizes of the running uploads.
         var uploading: [Digest: Int] = [:]
-        /// The files that need an intact copy, and the time at which to retry each.
-        var corrupt: [Digest: MonotonicTime] = [:]
     }
 
     private let source: SnapshotSource
@@ -182,9 +180,8 @@ final class MediaShipper: Sendable {
         let count = state.withLock { state in
             guard state.inherited == nil else { return 0 }
             if state.queue.isEmpty {
-                state.queue = state.inventory.pending.values.sorted { $0.since > $1.since }.map(
-                    \.file
-                )
+                let pending = state.inventory.pending.values.sorted { $0.since > $1.since }
+                state.queue.add(pending.map(\.file))
             }
             return max(state.queue.count, 1)
         }
@@ -202,17 +199,15 @@ final class MediaShipper: Sendable {
     private func beginUpload() -> StoredBlob? {
         // An outage of the media store must not delay the files that this node has.
         let isStoreUp = source.mediaStore?.downloads?.outage.withLock { $0 } == nil
-        while let file = state.withLock({ $0.queue.popLast() }) {
+        while let file = state.withLock({ $0.queue.next(at: .now) }) {
             let (blob, bytes) = (file.blob, file.bytes)
             // A missing file may still be arriving from another node.
             guard source.media.has(blob) || isStoreUp && isOffloaded(file) else { continue }
             let (isWanted, fits) = state.withLock { state in
-                let isWanted =
-                    state.inventory.pending[blob] != nil && state.uploading[blob] == nil
-                    && state.corrupt[blob] ?? .zero <= MonotonicTime.now
+                let isWanted = state.inventory.pending[blob] != nil && state.uploading[blob] == nil
                 let fits = state.uploading.values.reduce(0, +) < Self.uploadBytesMax
                 if isWanted {
-                    if fits { state.uploading[blob] = bytes } else { state.queue.append(file) }
+                    if fits { state.uploading[blob] = bytes } else { state.queue.add([file]) }
                 }
                 return (isWanted, fits)
             }
@@ -228,7 +223,7 @@ final class MediaShipper: Sendable {
         if isOffloaded(file) {
             guard let copy = try source.intactCopy(of: file) else {
                 let later = MonotonicTime.now.adding(milliseconds: Self.damagedRetryMilliseconds)
-                state.withLock { $0.corrupt[blob] = later }
+                state.withLock { $0.queue.recordFailure(of: file, retryAt: later) }
                 return false
             }
             try target.put(blob, from: copy)
@@ -241,9 +236,9 @@ final class MediaShipper: Sendable {
             // A read error is treated like corruption.
             guard error.cause != .missing else { return false }
             let later = MonotonicTime.now.adding(milliseconds: Self.corruptRetryMilliseconds)
-            state.withLock { $0.corrupt[blob] = later }
+            state.withLock { $0.queue.recordFailure(of: file, retryAt: later) }
             source.replicator?.repair(blob) { [self] isRepaired in
-                if isRepaired { state.withLock { $0.corrupt[blob] = nil } }
+                if isRepaired { state.withLock { $0.queue.forgetFailure(of: file) } }
             }
             return false
         }
