@@ -174,7 +174,7 @@ extension TargetShipper {
             }
             next = rows.last.map { $0.0 + 1 } ?? end
         }
-        try target.writeErasedKeys(erased, keySet: keySet, signedBy: (interim?.keys ?? keys).signer)
+        try target.writeErasedKeys(erased, keySet: keySet, signedBy: signingKeys.signer)
     }
 
     private func noteDamage(_ names: [String]) {

@@ -108,6 +108,8 @@ final class TargetShipper: @unchecked Sendable {
     /// The signers while the backup continues from a stolen signer's manifest. The first trusted
     /// manifest waits for a new base backup, so later restores need nothing that a thief can forge.
     var interim: BackupKeys.Interim?
+    /// The keys that sign new objects.
+    var signingKeys: BackupKeys { interim?.keys ?? keys }
     private(set) var media: MediaShipper? {
         get { sharedMedia.withLock { $0 } }
         set { sharedMedia.withLock { $0 = newValue } }
@@ -251,7 +253,7 @@ final class TargetShipper: @unchecked Sendable {
         }
         let objects = BackupObjectWriter(
             source: source,
-            keys: interim?.keys ?? keys,
+            keys: signingKeys,
             target: destination,
             recipient: recipient
         ) {
