@@ -65,7 +65,6 @@ def test_logload_appends_to_three_nodes(server_programs, load_generators, contex
         "measure rooms",
         "measure receipts",
         "measure batches",
-        "measure encryption",
         "measure lists",
         "measure idle",
         "measure restart",

@@ -78,9 +78,6 @@ struct Warblerd: ParsableCommand {
     )
     var bench = false
 
-    @Flag(help: "With --bench: disable file encryption.")
-    var benchPlain = false
-
     @Flag(
         help: """
             Accept the `testing` settings, which shorten retention periods and other intervals \
@@ -178,15 +175,12 @@ struct Warblerd: ParsableCommand {
             print("The configuration is valid.")
             return
         }
-        if benchPlain, !bench {
-            throw ValidationError("--bench-plain requires --bench.")
-        }
         if restore == nil { try restoreOptions.requireNone() }
         if export != nil, restore == nil || from == nil {
             throw ValidationError("--export requires --restore and --from.")
         }
         hardenProcess()
-        let mode = StoreMode(isBench: bench, isPlain: benchPlain)
+        let mode = StoreMode(isBench: bench)
         do {
             let isServing = !initialise && (join ?? restore ?? offline) == nil
             try switchToOwnerOfData(loaded, isServing: isServing)

@@ -95,7 +95,7 @@ package struct RocksOptions: Sendable {
     /// The file encryption of a database.
     package enum Encryption: Sendable {
         case keyring(DataKeyring)
-        /// No encryption. This is for benchmarks only.
+        /// No encryption. This is for tests and micro-benchmarks only.
         case plain
 
         package static func keys(

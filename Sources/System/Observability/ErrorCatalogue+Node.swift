@@ -70,7 +70,7 @@ extension ErrorCatalogue {
             exit: 78,
             """
             The data directory or backup was created in a different mode from the one in which \
-            `warblerd` is running. Data that was written with `--bench` may be unencrypted, so a \
+            `warblerd` is running. Data that was written with `--bench` is exempt from limits, so a \
             normal start rejects it. A benchmark run also rejects normal data.
             """,
             """

@@ -7,7 +7,8 @@ import RocksKeyValue
 /// A benchmark that compares the Raft log with the store beneath it.
 ///
 /// It writes the same bytes in the same batches through the same encrypting file system,
-/// alternately with `MessageLog.append` and as plain rows.
+/// alternately with `MessageLog.append` and as plain rows. A third run appends without encryption,
+/// which shows the cost of file encryption.
 struct AppendBenchmark {
     private static let bodyBytes = 256
     private let directory: String
@@ -29,19 +30,23 @@ struct AppendBenchmark {
         )
         defer { try? FileManager.default.removeItem(atPath: directory) }
         for batch in [1, 8, 64] {
-            var pairs: [(log: Sample, raw: Sample)] = []
-            let each = seconds / 10
+            var runs: [(log: Sample, raw: Sample, clear: Sample)] = []
+            let each = seconds / 15
             for round in 0..<5 {
                 let log = try measure(each, batch, name: "log-\(batch)-\(round)", byLog: true)
                 let raw = try measure(each, batch, name: "raw-\(batch)-\(round)", byLog: false)
-                pairs.append((log, raw))
+                let name = "clear-\(batch)-\(round)"
+                let clear = try measure(each, batch, name: name, byLog: true, isEncrypted: false)
+                runs.append((log, raw, clear))
             }
-            report("append, synced, by \(batch)", median(pairs.map(\.log.rate)), "records/s")
-            report("bare rows, synced, by \(batch)", median(pairs.map(\.raw.rate)), "records/s")
-            let ratio = median(pairs.map { 100 * $0.log.rate / $0.raw.rate })
+            report("append, synced, by \(batch)", median(runs.map(\.log.rate)), "records/s")
+            report("bare rows, synced, by \(batch)", median(runs.map(\.raw.rate)), "records/s")
+            let ratio = median(runs.map { 100 * $0.log.rate / $0.raw.rate })
             report("append over bare rows, by \(batch)", ratio, "%", target: 50)
-            let work = median(pairs.map { 100 * $0.raw.cpu / $0.log.cpu })
+            let work = median(runs.map { 100 * $0.raw.cpu / $0.log.cpu })
             report("the same by CPU time, by \(batch)", work, "%")
+            let extra = median(runs.map { 1e6 * ($0.log.cpu - $0.clear.cpu) })
+            report("CPU time of file encryption, by \(batch)", extra, "µs/record")
         }
     }
 
@@ -56,9 +61,10 @@ struct AppendBenchmark {
         _ seconds: Double,
         _ batchSize: Int,
         name: String,
-        byLog: Bool
+        byLog: Bool,
+        isEncrypted: Bool = true
     ) throws -> Sample {
-        let store = try open(directory + "/" + name)
+        let store = try open(directory + "/" + name, isEncrypted: isEncrypted)
         defer { try? store.close() }
         var log = try MessageLog.recover(PartitionID(1), from: store, watermark: nil).log
         let body = (0..<Self.bodyBytes).map { UInt8(truncatingIfNeeded: $0 &* 131) }
@@ -114,7 +120,7 @@ struct AppendBenchmark {
     }
 
     /// Opens a store with the options that the daemon uses for its log.
-    private func open(_ path: String) throws -> RocksKeyValueStore {
+    private func open(_ path: String, isEncrypted: Bool) throws -> RocksKeyValueStore {
         let encryption = try RocksOptions.Encryption.keys(
             current: 1,
             table: [1: key],
@@ -133,7 +139,7 @@ struct AppendBenchmark {
                     ),
                     RocksFamily(LogFamilies.meta, bloomBitsPerKey: 0),
                 ],
-                encryption: encryption
+                encryption: isEncrypted ? encryption : .plain
             )
         )
     }

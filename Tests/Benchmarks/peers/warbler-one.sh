@@ -7,7 +7,6 @@
 #   SERVER_NAME   The Matrix server name (default: bench.localhost).
 #   REGISTRATION  open, token or closed (default: open).
 #   RATE_LIMITS   on or off; off passes --bench (default: off).
-#   ENCRYPTION    on or off; off passes --bench-plain, which disables file encryption (default: on).
 #   NODES         The number of nodes (default: 1).
 #   PARTITIONS    The number of partitions (default: that of warblerd).
 # WARBLER_BIN is the directory that contains warblerd and warbler (default: .build-test). A data
@@ -20,14 +19,12 @@ PEER_PORT=${PEER_PORT:-$((PORT + 500))}
 SERVER_NAME=${SERVER_NAME:-bench.localhost}
 REGISTRATION=${REGISTRATION:-open}
 RATE_LIMITS=${RATE_LIMITS:-off}
-ENCRYPTION=${ENCRYPTION:-on}
 NODES=${NODES:-1}
 PARTITIONS=${PARTITIONS:-}
 WARBLERD=$(realpath -m "${WARBLER_BIN:-$ROOT/.build-test}")/warblerd
 
 FLAGS=()
-if [ "$RATE_LIMITS" = off ] || [ "$ENCRYPTION" = off ]; then FLAGS+=(--bench); fi
-if [ "$ENCRYPTION" = off ]; then FLAGS+=(--bench-plain); fi
+if [ "$RATE_LIMITS" = off ]; then FLAGS+=(--bench); fi
 
 # Node 1 uses the work directory itself. The other nodes use subdirectories and the next ports.
 folder() { if [ "$1" = 1 ]; then echo "$DIR"; else echo "$DIR/node$1"; fi; }
@@ -123,7 +120,6 @@ PEER_PORT=$PEER_PORT
 SERVER_NAME=$SERVER_NAME
 REGISTRATION=$REGISTRATION
 RATE_LIMITS=$RATE_LIMITS
-ENCRYPTION=$ENCRYPTION
 NODES=$NODES
 PARTITIONS=$PARTITIONS
 S

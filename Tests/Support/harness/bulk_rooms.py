@@ -16,9 +16,8 @@ WIDE = {
 }
 
 
-def bench_node(root, *, plain=False):
-    flags = ["--bench"] + (["--bench-plain"] if plain else [])
-    return Node(root, settings=WIDE, flags=flags)
+def bench_node(root):
+    return Node(root, settings=WIDE, flags=["--bench"])
 
 
 def in_parallel(jobs, threads=8):

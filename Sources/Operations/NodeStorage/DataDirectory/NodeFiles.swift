@@ -17,16 +17,12 @@ import Synchronization
 /// The storage mode of a node. Only `--bench` differs from a normal start.
 package struct StoreMode: Sendable {
     package var isBench: Bool
-    var isPlain: Bool
 
-    package init(isBench: Bool = false, isPlain: Bool = false) {
-        self.isBench = isBench
-        self.isPlain = isPlain
-    }
+    package init(isBench: Bool = false) { self.isBench = isBench }
 
     /// The name that is stored in the data directory at the first start. A store opens only in the
     /// mode in which it was created.
-    package var name: String { isBench ? (isPlain ? "bench-plain" : "bench") : "encrypted" }
+    package var name: String { isBench ? "bench" : "encrypted" }
 }
 
 /// An open data directory: the key rings, log, state store and durability watermark of a node.
@@ -189,8 +185,7 @@ package struct NodeFiles: Sendable {
             infoLog(.warning, "converting \($0) to the authenticated file format")
         }
         dataKeys = try Self.dataKeys(of: keyRings.node.ring)
-        encryption =
-            mode.isPlain ? .plain : .keyring(dataKeys)
+        encryption = .keyring(dataKeys)
         func options(_ database: RocksOptions) -> RocksOptions {
             var options = database
             options.infoLog = infoLog
