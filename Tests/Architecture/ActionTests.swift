@@ -19,9 +19,8 @@ struct ActionTests {
         // These routes must respond before the gateway exists.
         "Operations/Monitoring/Health/Probes.swift", "Programs/warblerd/HTTPFrontend.swift",
         "Operations/Console/Framework/ConsoleServer+Startup.swift",
-        // These routes exist only with `--bench`.
+        // This route exists only with `--bench`.
         "Programs/warblerd/Benchmark/AppendRoute.swift",
-        "Programs/warblerd/Benchmark/MembersRoute.swift",
     ]
 
     private func files(under directories: [String], matching pattern: String) throws -> Set<String>

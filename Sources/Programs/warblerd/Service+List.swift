@@ -211,10 +211,7 @@ extension Service {
         SCIMEndpoint(accounts, configuration).add(to: &router)
         ConsoleServer(accounts, adminDispatcher) { [health] in health.lacksQuorum }.add(to: &router)
         adminDispatcher.remoteAPI(at: accounts).add(to: &router)
-        if mode.isBench {
-            AppendRoute(node).add(to: &router)
-            MembersRoute(accounts).add(to: &router)
-        }
+        if mode.isBench { AppendRoute(node).add(to: &router) }
     }
 
     private func makeBackups(_ core: Core) -> Backups {

@@ -7,7 +7,7 @@ import pytest
 from openapi_spec_validator import validate
 
 from harness.admin_api import PREFIX, AdminAPI
-from harness.bulk_rooms import in_parallel
+from harness.bulk_rooms import add_members, import_users
 from harness.cluster import Cluster
 from harness.eventually import eventually
 from harness.matrix import Client
@@ -167,12 +167,9 @@ def test_ten_thousand_users_are_paged_and_searched(context):
     anna.put(f"/_matrix/client/v3/profile/{anna.user}/displayname", {"displayname": "Änne Müller"})
     names = [f"user{number:05}" for number in range(10_000)]
     rooms = [anna.create_room(preset="public_chat") for _ in range(8)]
-
-    def add(room, part):
-        with Connection(node.port, timeout=1400) as connection:
-            assert connection.request("POST", f"/_warbler/bench/members/{room}", " ".join(part).encode()).status == 200
-
-    in_parallel([lambda one=one: add(rooms[one % 8], names[one::16]) for one in range(16)], threads=16)
+    import_users(node, names)
+    for number, room in enumerate(rooms):
+        add_members(node, room, names[number::8])
     pages = api.pages("user.list", "users", limit=1_000)
     listed = [one["user_id"] for page in pages for one in page if "note" not in one]
     assert listed == [f"@{name}:{SERVER_NAME}" for name in ["anna", "olga", *names]] and len(pages) == 11

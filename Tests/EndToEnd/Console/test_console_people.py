@@ -9,7 +9,7 @@ import pytest
 
 from harness import audit_log, media
 from harness.admin_api import PREFIX
-from harness.bulk_rooms import in_parallel
+from harness.bulk_rooms import add_members, import_users
 from harness.console import CONSOLE, ConsoleCluster
 from harness.console_user import HOSTILE_MARKUP, Administrator
 from harness.eventually import eventually
@@ -348,12 +348,9 @@ def test_lists_work_with_ten_thousand_users(context):
     anna = Client.register(console.node.port, "anna")
     names = [f"user{number:05}" for number in range(10_000)]
     rooms = [anna.create_room(preset="public_chat") for _ in range(8)]
-
-    def add(room, part):
-        with Connection(console.node.port, timeout=1400) as connection:
-            assert connection.request("POST", f"/_warbler/bench/members/{room}", " ".join(part).encode()).status == 200
-
-    in_parallel([lambda one=one: add(rooms[one % 8], names[one::16]) for one in range(16)], threads=16)
+    import_users(console.node, names)
+    for number, room in enumerate(rooms):
+        add_members(console.node, room, names[number::8])
     owner = Administrator(console)
 
     def listed():

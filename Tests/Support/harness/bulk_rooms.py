@@ -4,6 +4,7 @@ import concurrent.futures
 import threading
 import time
 
+from .groups import run
 from .matrix import Client
 from .node import Node
 
@@ -24,6 +25,18 @@ def in_parallel(jobs, threads=8):
     with concurrent.futures.ThreadPoolExecutor(threads) as pool:
         for done in concurrent.futures.as_completed([pool.submit(job) for job in jobs]):
             done.result()
+
+
+def import_users(node, names):
+    """Creates accounts without passwords, which avoids the cost of hashing."""
+    for first in range(0, len(names), 10_000):
+        run(node, "user.import", csv="\n".join(["username", *names[first : first + 10_000]]))
+
+
+def add_members(node, room, names):
+    """Joins existing users to a room."""
+    batches = [names[first : first + 100] for first in range(0, len(names), 100)]
+    in_parallel([lambda users=users: run(node, "room.add-member", room_id=room, users=users) for users in batches])
 
 
 def fill_rooms(node, count, members):

@@ -2,7 +2,7 @@
 package enum AccessAction: String, CaseIterable, Sendable {
     // Routes
     case discover, login, chat
-    /// The benchmark routes, which are served only with `--bench`.
+    /// The benchmark route, which is served only with `--bench`.
     case bench
     // CLI commands
     case ownAccess = "access.own"
@@ -110,7 +110,7 @@ package enum AccessAction: String, CaseIterable, Sendable {
         case .chat:
             "Use the Matrix Client-Server API as a logged-in user."
         case .bench:
-            "Use the benchmark endpoints, which exist only if the server runs with `--bench`."
+            "Use the benchmark endpoint, which exists only if the server runs with `--bench`."
         case .ownAccess:
             "Check your own permissions, and fetch the hashes that reveal audit log tampering."
         case .manageTokens:
