@@ -361,8 +361,9 @@ let package = Package(
         support(
             "GatewayTestSupport",
             at: "Support/GatewayTestSupport",
-            ["ClientAPI", "PushDelivery", "WebUI"]
+            ["ClientAPI", "NodeTestSupport", "PushDelivery", "WebUI"]
         ),
+        support("NodeTestSupport", at: "Support/NodeTestSupport", ["MultiRaft"]),
         support("Programs", at: "Support/Programs", ["Platform"], optimized: true),
         support("RaftTestSupport", at: "Support/RaftTestSupport", ["Raft"], optimized: true),
         support("ReleasedKinds", at: "Support/ReleasedKinds", []),
@@ -423,15 +424,15 @@ let package = Package(
         tests("MatrixRulesTests", ["MatrixRules"]),
         tests("MediaTests", ["Media", "TestLiterals"]),
         tests("MessageLogTests", ["MessageLog"]),
-        tests("MultiRaftTests", ["MultiRaft", "RocksKeyValue", "TestLiterals"]),
-        tests("NodeStorageTests", ["NodeStorage", "TestLiterals"]),
+        tests("MultiRaftTests", ["NodeTestSupport", "RocksKeyValue", "TestLiterals"]),
+        tests("NodeStorageTests", ["NodeStorage", "NodeTestSupport", "TestLiterals"]),
         tests("ObservabilityTests", ["Observability"]),
         tests("PartitionsTests", ["MultiRaft", "TestLiterals"]),
         tests(
             "PeerCatalogueTests",
             ["PeerCatalogue", "PeerLinks", "ReleasedKinds", "TestLiterals"]
         ),
-        tests("PeerLinksTests", ["MultiRaft", "PeerLinks", "RocksKeyValue", "TestLiterals"]),
+        tests("PeerLinksTests", ["NodeTestSupport", "PeerLinks", "RocksKeyValue", "TestLiterals"]),
         tests("PlatformTests", ["Platform"]),
         tests("PrimitivesTests", ["Primitives"]),
         tests("QueriesTests", ["Queries", "TestLiterals"]),

@@ -19,7 +19,7 @@ extension CommandClient {
             guard let draft = try? await draft(of: event) else {
                 return done(.unavailable("Cannot write the audit entry"))
             }
-            node.submit(command(for: .audited(Audited(action, draft))), .control, done)
+            node.submit(command(for: .audited(Audited(action, draft))), to: .control, done)
         }
     }
 

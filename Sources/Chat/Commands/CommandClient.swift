@@ -114,7 +114,7 @@ package final class CommandClient: Sendable {
         let confined = command.action.isConfinedToPartition ? partition : nil
         do {
             return try await submitWithRetries(confinedTo: confined) { [node] in
-                node.submit(command, partition, $0)
+                node.submit(command, to: partition, $0)
             }
         } catch {
             guard let home = error.movedTo, node.map.isShared(partition) else { throw error }
@@ -177,7 +177,7 @@ package final class CommandClient: Sendable {
         _ done: @escaping Completion
     ) {
         let again = recording(
-            { [node] in node.submit(command, partition, $0) },
+            { [node] in node.submit(command, to: partition, $0) },
             by: user,
             confinedTo: command.action.isConfinedToPartition ? partition : nil
         )

@@ -11,10 +11,12 @@ package protocol CommandTarget: Sendable {
     var accountPartitions: [PartitionID] { get }
     /// Returns the partition of an account, a room or an alias.
     func partition(of id: some ByteStringRepresentable) -> PartitionID
-    /// Submits a command. The callback runs once, on a thread that must not be blocked.
-    var submit:
-        @Sendable (Command, PartitionID, @escaping @Sendable (CommandOutcome) -> Void) -> Void
-    { get }
+    /// Submits a command. `done` runs once, on a thread that must not be blocked.
+    func submit(
+        _ command: Command,
+        to partition: PartitionID,
+        _ done: @escaping @Sendable (CommandOutcome) -> Void
+    )
     var mintCommandID: @Sendable () -> CommandID { get }
     /// The current time according to the majority of the nodes' clocks.
     var now: @Sendable () -> WallTime { get }

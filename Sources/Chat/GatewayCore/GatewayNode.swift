@@ -11,7 +11,7 @@ package import Primitives
 package import Projections
 
 /// The gateway's interface to the node, independent of the type of the state store. A request can
-/// change data only through `submit`, `submitInline` and `submitReceipts`. Reads use `ReadService`.
+/// change data only through `submit` and `submitInline`. Reads use `ReadService`.
 package struct GatewayNode: CommandTarget {
     package let map: PartitionMap
     package let directory: AccountDirectory
@@ -20,15 +20,7 @@ package struct GatewayNode: CommandTarget {
     /// Returns the regions of the nodes and partitions, as far as this node knows them.
     package let topology: @Sendable () -> Topology
     package let lockQueue: @Sendable () -> PartitionID?
-    /// Submits a command. The callback runs once, on a thread that must not be blocked.
-    package let submit:
-        @Sendable (Command, PartitionID, @escaping @Sendable (CommandOutcome) -> Void) -> Void
-    /// Like `submit`, but may run a scheduler iteration on the calling thread. The caller must not
-    /// hold a lock.
-    package let submitInline:
-        @Sendable (Command, PartitionID, @escaping @Sendable (CommandOutcome) -> Void) -> Void
-    package let submitReceipts:
-        @Sendable (ReceiptsSet, PartitionID, @escaping @Sendable (CommandOutcome) -> Void) -> Void
+    private let writer: any GatewayWriter
     /// Returns how many milliseconds ago this node was last known to have every committed entry of
     /// a partition. Zero means that the replica is current.
     package let lag: @Sendable (PartitionID) -> UInt64
@@ -79,20 +71,7 @@ package struct GatewayNode: CommandTarget {
         lockQueue = { node.lockQueue }
         lag = { node.lagMilliseconds($0) }
         isBehind = { node.isBehind($0) }
-        submit = { command, partition, done in
-            if node.admitsWrite(to: partition, else: done) {
-                node.submit(command, to: partition, done)
-            }
-        }
-        submitInline = { command, partition, done in
-            guard node.admitsWrite(to: partition, else: done) else { return }
-            node.submitInline(command, to: partition, done)
-        }
-        submitReceipts = { receipts, partition, done in
-            if node.admitsWrite(to: partition, else: done) {
-                node.submit(receipts, to: partition, done)
-            }
-        }
+        writer = node
         broadcastRateUsage = { node.broadcast($0) }
         onPeerRateUsage = { node.onLimitUsage($0) }
         mintCommandID = { node.mintCommandID() }
@@ -110,17 +89,59 @@ package struct GatewayNode: CommandTarget {
         installationMark = InstallationMark(key: permanentKey)
         pepper = node.serverSecret(.pepper)
     }
-}
 
-extension Node {
+    /// Submits a command. `done` runs once, on a thread that must not be blocked.
+    package func submit(
+        _ command: Command,
+        to partition: PartitionID,
+        _ done: @escaping @Sendable (CommandOutcome) -> Void
+    ) {
+        guard admitsWrite(to: partition, else: done) else { return }
+        writer.submit(command, to: partition, done)
+    }
+
+    /// Like `submit`, but may run a scheduler iteration on the calling thread. The caller must not
+    /// hold a lock.
+    package func submitInline(
+        _ command: Command,
+        to partition: PartitionID,
+        _ done: @escaping @Sendable (CommandOutcome) -> Void
+    ) {
+        guard admitsWrite(to: partition, else: done) else { return }
+        writer.submitInline(command, to: partition, done)
+    }
+
+    /// Submits receipts, which their leader logs in a batch with other receipts.
+    package func submit(
+        _ receipts: ReceiptsSet,
+        to partition: PartitionID,
+        _ done: @escaping @Sendable (CommandOutcome) -> Void
+    ) {
+        guard admitsWrite(to: partition, else: done) else { return }
+        writer.submit(receipts, to: partition, done)
+    }
+
     /// Returns whether a write can reach its partition. Otherwise rejects the write, so that the
     /// client does not wait for the retries to time out.
-    fileprivate func admitsWrite(
+    private func admitsWrite(
         to partition: PartitionID,
         else reject: (CommandOutcome) -> Void
     ) -> Bool {
-        guard unreachablePartitions.contains(partition) else { return true }
+        guard writer.unreachablePartitions.contains(partition) else { return true }
         reject(.rejected(.unreachable))
         return false
     }
 }
+
+/// The methods of `Node` through which the gateway writes. The protocol only hides the type of the
+/// state store.
+private protocol GatewayWriter: AnyObject, Sendable {
+    typealias Completion = @Sendable (CommandOutcome) -> Void
+
+    var unreachablePartitions: Set<PartitionID> { get }
+    func submit(_ command: Command, to partition: PartitionID, _ done: @escaping Completion)
+    func submitInline(_ command: Command, to partition: PartitionID, _ done: @escaping Completion)
+    func submit(_ set: ReceiptsSet, to partition: PartitionID, _ done: @escaping Completion)
+}
+
+extension Node: GatewayWriter {}

@@ -374,14 +374,6 @@ final class Service: Sendable {
         metrics.observeLatencies(in: &settings)
         settings.recordDivergence = { [divergence] in divergence.record($0) }
         settings.isSeeded = SeededDirectory.isSeeded(files.directory)
-        let publish: @Sendable (AppliedChanges) -> Void = { [keysErased, replicator] batch in
-            feed.publish(batch.changes, partition: batch.partition, applied: batch.applied)
-            if batch.partition == .control { cluster.membersMayHaveChanged() }
-            for case .keysDestroyed in batch.changes { keysErased.withLock { $0 }() }
-            if batch.changes.contains(where: \.mayAffectMedia) {
-                replicator.withLock { $0 }?.partitionChanged(at: batch.partition)
-            }
-        }
         return RocksNode(
             settings: settings,
             log: files.log,
@@ -389,17 +381,14 @@ final class Service: Sendable {
             ring: files.clusterRing.ring,
             entropy: Entropy.bytes,
             writeWatermark: { try files.watermark.save($0) },
-            send: { cluster.send($0) },
-            publish: { $0.forEach(publish) },
-            onTyping: { feed.receive($0, now: WallTime.now) },
+            delegate: ServiceNodeDelegate(service: self, cluster: cluster, feed: feed),
             failed: { [self] error in
                 if let disks = error as? RolledBackDisks {
                     // If this fails, the peers report the rollback again at the next start.
                     try? files.watermark.disown(disks, now: WallTime.now)
                 }
                 fatal(error)
-            },
-            batchResponses: HTTPServer.batchingResponses
+            }
         )
     }
 

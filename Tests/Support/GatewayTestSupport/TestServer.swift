@@ -14,6 +14,7 @@ package import MatrixModel
 import Media
 import MessageLog
 package import MultiRaft
+import NodeTestSupport
 import Partitions
 import Platform
 import Primitives
@@ -119,12 +120,14 @@ package final class TestServer: Sendable {
                 ),
             entropy: { randomBytes($0) },
             writeWatermark: { _ in },
-            send: { slot?.send($0) },
-            publish: { applied in
-                for one in applied {
-                    feed.publish(one.changes, partition: one.partition, applied: one.applied)
+            delegate: TestNodeDelegate(
+                send: { slot?.send($0) },
+                publish: { applied in
+                    for one in applied {
+                        feed.publish(one.changes, partition: one.partition, applied: one.applied)
+                    }
                 }
-            },
+            ),
             failed: { Issue.record("the node failed: \($0)") }
         )
         slot?.join(node)

@@ -6,6 +6,7 @@ import KeyValue
 import MessageLog
 import MultiRaft
 import NodeStorage
+import NodeTestSupport
 import Partitions
 import Platform
 import Primitives
@@ -62,11 +63,12 @@ struct ClockJobTests {
                 wall: { WallTime.now.adding(milliseconds: id == ids[0] ? skew.withLock { $0 } : 0) }
             ),
             writeWatermark: { _ in },
-            send: { envelopes in
-                let peers = nodes.withLock { $0 }
-                for envelope in envelopes { peers[envelope.to]?.receive(envelope.message) }
-            },
-            publish: { _ in },
+            delegate: TestNodeDelegate(
+                send: { envelopes in
+                    let peers = nodes.withLock { $0 }
+                    for envelope in envelopes { peers[envelope.to]?.receive(envelope.message) }
+                }
+            ),
             failed: { Issue.record($0) }
         )
         nodes.withLock { $0[id] = node }

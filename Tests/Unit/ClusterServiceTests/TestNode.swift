@@ -19,6 +19,7 @@ import MatrixModel
 import Media
 import MultiRaft
 import NodeStorage
+import NodeTestSupport
 import Observability
 import Partitions
 import PeerCatalogue
@@ -123,11 +124,13 @@ final class TestNode: Sendable {
                 wall: { WallTime.now.subtracting(milliseconds: clockLag) }
             ),
             writeWatermark: { try files.watermark.save($0) },
-            publish: { applied in
-                for one in applied {
-                    feed.publish(one.changes, partition: one.partition, applied: one.applied)
+            delegate: TestNodeDelegate(
+                publish: { applied in
+                    for one in applied {
+                        feed.publish(one.changes, partition: one.partition, applied: one.applied)
+                    }
                 }
-            },
+            ),
             failed: { Issue.record($0) }
         )
         let admission = NodeAdmission(links, SplitBrainMonitor(), configuration)

@@ -4,6 +4,7 @@ import KeyValue
 import MatrixModel
 import MessageLog
 import MultiRaft
+import NodeTestSupport
 import Partitions
 import Primitives
 import Projections
@@ -109,10 +110,11 @@ final class GrowingCluster {
                 }
             ),
             writeWatermark: { _ in },
-            send: { [world] messages in
-                world.messages.withLock { $0 += messages.map { (id, $0.to, $0.message) } }
-            },
-            publish: { _ in },
+            delegate: TestNodeDelegate(
+                send: { [world] messages in
+                    world.messages.withLock { $0 += messages.map { (id, $0.to, $0.message) } }
+                }
+            ),
             failed: { Issue.record("node \(id) failed: \($0)") }
         )
         let found = machine.watermark

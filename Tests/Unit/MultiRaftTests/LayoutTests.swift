@@ -6,6 +6,7 @@ import KeyValue
 import MatrixModel
 import MessageLog
 import MultiRaft
+import NodeTestSupport
 import Partitions
 import Primitives
 import Projections
@@ -35,7 +36,7 @@ struct LayoutTests {
                 ring: memory.ring,
                 entropy: { randomBytes($0) },
                 writeWatermark: { [mark = memory.watermark] in mark.keep($0) },
-                publish: { _ in },
+                delegate: TestNodeDelegate(),
                 failed: { Issue.record("the node failed: \($0)") }
             )
             #expect(try node.start(watermark: memory.watermark.found) { _ in }.isEmpty)

@@ -5,6 +5,7 @@ import MatrixModel
 import MatrixRules
 import MessageLog
 import MultiRaft
+import NodeTestSupport
 import Partitions
 import Primitives
 import Projections
@@ -96,7 +97,7 @@ struct MemoryNode {
             ring: other ?? ring,
             entropy: { randomBytes($0) },
             writeWatermark: { [watermark] in watermark.keep($0) },
-            publish: { _ in },
+            delegate: TestNodeDelegate(),
             failed: { Issue.record("the node failed: \($0)") }
         )
     }

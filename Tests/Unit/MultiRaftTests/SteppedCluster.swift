@@ -3,6 +3,7 @@ import Homeserver
 import KeyValue
 import MessageLog
 import MultiRaft
+import NodeTestSupport
 import Partitions
 import Primitives
 import Projections
@@ -113,10 +114,11 @@ final class SteppedCluster {
                 }
             ),
             writeWatermark: { _ in },
-            send: { messages in
-                network.messages.withLock { $0 += messages.map { (id, $0.to, $0.message) } }
-            },
-            publish: { _ in },
+            delegate: TestNodeDelegate(
+                send: { messages in
+                    network.messages.withLock { $0 += messages.map { (id, $0.to, $0.message) } }
+                }
+            ),
             failed: { _ in }
         )
         companion?.started(node, id)

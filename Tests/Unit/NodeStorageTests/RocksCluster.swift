@@ -6,6 +6,7 @@ import MatrixModel
 import MessageLog
 import MultiRaft
 import NodeStorage
+import NodeTestSupport
 import Partitions
 import Primitives
 import Projections
@@ -158,8 +159,9 @@ final class RocksCluster {
                 }
             ),
             writeWatermark: { _ in },
-            send: { messages in world.messages.withLock { $0 += messages } },
-            publish: { _ in },
+            delegate: TestNodeDelegate(send: { messages in
+                world.messages.withLock { $0 += messages }
+            }),
             failed: { _ in }
         )
         machine.watermark = DurabilityWatermark(

@@ -5,6 +5,7 @@ import KeyValue
 import MatrixModel
 import MessageLog
 import MultiRaft
+import NodeTestSupport
 import Partitions
 import PeerLinks
 import Platform
@@ -218,8 +219,7 @@ final class LinkedMachine: Sendable {
             ring: ring,
             entropy: { randomBytes($0) },
             writeWatermark: { [weak self] entries in self?.keep(entries) },
-            send: { links.send($0) },
-            publish: { _ in },
+            delegate: TestNodeDelegate(send: { links.send($0) }),
             failed: { Issue.record("a node failed: \($0)") }
         )
         process.withLock { process in

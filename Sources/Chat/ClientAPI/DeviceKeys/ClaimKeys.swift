@@ -163,7 +163,7 @@ extension Call {
         )
         return try await commands.submitWithRetries(confinedTo: partition) { done in
             guard MonotonicTime.now < lastAttempt else { return done(.rejected(.keysUnavailable)) }
-            commands.node.submit(command, partition, done)
+            commands.node.submit(command, to: partition, done)
         }
     }
 }

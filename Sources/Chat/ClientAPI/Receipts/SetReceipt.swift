@@ -92,7 +92,7 @@ extension Call {
         let partition = partition(of: set.roomID)
         _ = try await gateway.commands.submitWithRetries(confinedTo: partition) {
             [node = gateway.node] done in
-            node.submitReceipts(set, partition, done)
+            node.submit(set, to: partition, done)
         }
     }
 

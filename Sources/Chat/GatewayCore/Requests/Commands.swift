@@ -47,7 +47,7 @@ extension Gateway {
         }
         let user = call.user
         responder.trace.enter(.commit)
-        node.submitInline(command, partition) { [self] outcome in
+        node.submitInline(command, to: partition) { [self] outcome in
             if case .completed(let commandResult, let index) = outcome {
                 reading.recordWrite(command.action, by: user, in: partition, at: index)
                 responder.respond(HTTPResponse(json: reply(commandResult).body))

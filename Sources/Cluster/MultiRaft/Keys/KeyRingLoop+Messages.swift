@@ -20,7 +20,7 @@ extension KeyRingLoop {
             outgoing.append((syncMessage.to.node, .keyRingSync(syncMessage)))
         }
         for request in requests { outgoing.append((request.to.node, .keyDestruction(request))) }
-        node.send(outgoing)
+        node.delegate.send(outgoing)
     }
 
     /// Handles a key ring sync message. A message for another replica or from a non-member is
@@ -91,7 +91,7 @@ extension KeyRingLoop {
             to: request.from,
             isDone: true
         )
-        node.send([(response.to.node, .keyDestruction(response))])
+        node.delegate.send([(response.to.node, .keyDestruction(response))])
         return isFirst ? .keyRingsDestroyed : nil
     }
 

@@ -28,7 +28,7 @@ extension Node {
         _ done: @escaping @Sendable (CommandOutcome) -> Void
     ) {
         submit(done) {
-            let item = SchedulerLoop.Item.input(.command(partition, command, after: $0, token: $1))
+            let item = SchedulerItem.input(.command(partition, command, after: $0, token: $1))
             // No client waits for the deletion of delivered to-device messages.
             if case .acknowledgeToDevice = command.action { return scheduler.submitLazily(item) }
             return scheduler.inbox.put(item)

@@ -160,7 +160,7 @@ extension Node {
             snapshot: seeded == nil ? nil : usableSnapshot(of: partition),
             seed: shared.random(32)
         )
-        let token = shared.register(read: { [shared, keys, stateStore, publish, failed] index in
+        let token = shared.register(read: { [shared, keys, stateStore, delegate, failed] index in
             // There is no index if the new replica has failed too, or if the node is stopping.
             guard index != nil else { return }
             // Until this point, keys are served from the previous replica's rows.
@@ -170,7 +170,8 @@ extension Node {
             // A log replay does not report the removal of a row that only the previous replica had.
             do {
                 let rows = StateReader(shared.spaces[partition], stateStore)
-                publish([try AppliedChanges(replacementBy: rows, at: shared.applied(partition))])
+                let changes = try AppliedChanges(replacementBy: rows, at: shared.applied(partition))
+                delegate.publish([changes])
             } catch {
                 failed(error)
             }

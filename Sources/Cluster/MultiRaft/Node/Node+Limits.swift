@@ -5,7 +5,7 @@ package import Partitions
 extension Node {
     package func broadcast(_ spent: SpentLimit) {
         let others = shared.others
-        if !others.isEmpty { send(others.map { ($0, .spent(spent)) }) }
+        if !others.isEmpty { delegate.send(others.map { ($0, .spent(spent)) }) }
     }
 
     /// Registers a handler for rate limit usage on other nodes. The handler can be called on any

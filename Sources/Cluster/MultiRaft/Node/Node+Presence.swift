@@ -30,7 +30,7 @@ extension PresenceTracker {
             // The wall clock can move backwards, which would delay every presence timeout.
             now: { wall.adding(milliseconds: time.monotonic().milliseconds(since: begun)) },
             others: { node.others },
-            send: { node.send($0) }
+            send: { node.delegate.send($0) }
         )
         node.onPresenceMessage { [weak self] in self?.receive($0) }
     }

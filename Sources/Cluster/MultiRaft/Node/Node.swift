@@ -54,7 +54,7 @@ package final class Node<Store: KeyValueStore>: Sendable {
     package let logStore: Store
     let stateStore: Store
     package let settings: NodeSettings
-    let scheduler: SchedulerThread
+    let scheduler: SchedulerThread<Store>
     let storage: StorageThread
     let liveness: LivenessThread
     let catchUp = CatchUpThread()
@@ -63,22 +63,14 @@ package final class Node<Store: KeyValueStore>: Sendable {
     let shared: NodeShared
     package let time: NodeTime
     let writeWatermark: @Sendable ([WatermarkEntry]) throws -> Void
-    let send: @Sendable ([(to: NodeID, message: PeerMessage)]) -> Void
-    let publish: @Sendable ([AppliedChanges]) -> Void
+    let delegate: any NodeDelegate
     let failed: @Sendable (any Error) -> Void
-    private let effects: SchedulerLoop.Effects
 
     /// - Parameter entropy: Returns fresh random bytes from the kernel.
     /// - Parameter time: The source of the current time.
     /// - Parameter writeWatermark: Updates the durability watermark after log syncs.
-    /// - Parameter send: Sends messages to other nodes. A lost message only causes a delay.
-    /// - Parameter publish: Receives changes once they are readable, in a scheduler iteration.
-    /// - Parameter onTyping: Receives typing notifications from other nodes, in a scheduler
-    ///   iteration.
     /// - Parameter failed: Called once when the node must stop because its disk can no longer be
     ///   trusted.
-    /// - Parameter batchResponses: Wraps the completion callbacks of one iteration, so that the
-    ///   transport can send their responses together.
     package init(
         settings: NodeSettings,
         log: Store,
@@ -87,11 +79,8 @@ package final class Node<Store: KeyValueStore>: Sendable {
         entropy: @escaping @Sendable (Int) -> [UInt8],
         time: NodeTime = .machine,
         writeWatermark: @escaping @Sendable ([WatermarkEntry]) throws -> Void,
-        send: @escaping @Sendable ([(to: NodeID, message: PeerMessage)]) -> Void = { _ in },
-        publish: @escaping @Sendable ([AppliedChanges]) -> Void,
-        onTyping: @escaping @Sendable (PeerTyping) -> Void = { _ in },
-        failed: @escaping @Sendable (any Error) -> Void,
-        batchResponses: @escaping @Sendable (() -> Void) -> Void = { $0() }
+        delegate: any NodeDelegate,
+        failed: @escaping @Sendable (any Error) -> Void
     ) {
         self.settings = settings
         serverName = settings.serverName
@@ -106,13 +95,11 @@ package final class Node<Store: KeyValueStore>: Sendable {
         shared.raiseFeatureLevel(to: settings.release.levels.lowerBound)
         self.time = time
         self.writeWatermark = writeWatermark
-        self.send = send
-        self.publish = publish
+        self.delegate = delegate
         self.failed = failed
-        let keys = self.keys
-        let toScheduler = SchedulerRelay()
-        let transfers = TransferThread(failed: failed)
-        self.transfers = transfers
+        let scheduler = SchedulerThread<Store>(failed: failed)
+        self.scheduler = scheduler
+        transfers = TransferThread(failed: failed)
         let liveness = LivenessThread(failed: failed)
         self.liveness = liveness
         storage = StorageThread(
@@ -125,59 +112,10 @@ package final class Node<Store: KeyValueStore>: Sendable {
             writeWatermark: writeWatermark,
             synced: { batch in
                 liveness.diskSynced()
-                toScheduler.send(.logSynced(batch: batch))
+                scheduler.submitInline(.input(.logSynced(batch: batch)))
             },
             failed: failed
         )
-        let storage = self.storage
-        effects = SchedulerLoop.Effects(
-            store: { storage.submit($0) },
-            send: { send($0.peers) },
-            read: { [catchUp] in catchUp.inbox.put($0) },
-            runSnapshotTask: { [snapshotThread] in snapshotThread.inbox.put($0) },
-            observe: {
-                shared.observe($0)
-                shared.homes.record($1)
-            },
-            rows: state,
-            entropy: entropy,
-            recordUpToDate: { shared.recordUpToDate($0, at: $1) },
-            after: { output in
-                transfers.perform(output, shared, state)
-                for applied in output.applied {
-                    shared.setApplied(applied.partition, applied.applied)
-                    if applied.partition == .control { shared.readTopology(from: state, map) }
-                    if applied.partition == .keys { keys.reloadGenerations() }
-                    for case .keysDestroyed(let ids) in applied.changes {
-                        keys.forget(ids)
-                        toScheduler.send(.keysChanged(ids))
-                    }
-                    // The control partition matters too, because it lists the removed nodes.
-                    if PartitionFault.isVital(applied.partition) { shared.keyRowsChanged() }
-                }
-                shared.record(output.faults)
-                shared.recordClocks(of: output)
-                if let ids = output.unreachablePartitions { shared.unreachablePartitions = ids }
-                shared.setFloor(output.floor)
-                if let nodes = output.peerNodes {
-                    shared.others = nodes
-                    liveness.inbox.put(.peers(nodes))
-                }
-                if let voters = output.voterNodes { liveness.inbox.put(.voters(voters)) }
-                if !output.applied.isEmpty { publish(shared.publishable(output.applied)) }
-                for found in output.divergences { settings.recordDivergence?(found) }
-                if let ids = output.partitionsBehind { shared.partitionsBehind = ids }
-                for typing in output.typing { onTyping(typing) }
-                shared.recordApplied(output.appliedEntries, bytes: output.state.byteSize)
-                if !output.responses.isEmpty {
-                    batchResponses { shared.complete(output.responses) }
-                }
-            },
-            keepAlive: { shared.recordStep() }
-        )
-        scheduler = SchedulerThread(failed: failed)
-        let scheduler = self.scheduler
-        toScheduler.connect { scheduler.submitInline(.input($0)) }
     }
 
     // MARK: Commands
@@ -346,7 +284,7 @@ package final class Node<Store: KeyValueStore>: Sendable {
         return stored
     }
 
-    func loop(floor: HybridTimestamp) -> SchedulerLoop {
+    func loop(floor: HybridTimestamp) -> SchedulerLoop<Store> {
         let turn = ReplicaScheduler(
             settings: settings.scheduler,
             floor: floor,
@@ -357,7 +295,7 @@ package final class Node<Store: KeyValueStore>: Sendable {
                 layout: settings.layout
             )
         )
-        return SchedulerLoop(turn, effects, time) { [unowned self] in try makeReplica($0) }
+        return SchedulerLoop(turn, of: self)
     }
 
     func livenessLoop(_ stored: RecoveredNode) -> LivenessLoop {

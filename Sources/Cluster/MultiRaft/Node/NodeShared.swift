@@ -102,6 +102,8 @@ final class NodeShared: Sendable {
         set { running.withLock { $0 = newValue } }
     }
 
+    /// Shows the watchdog that the scheduler is making progress. Call it between potentially slow
+    /// operations.
     func recordStep() { steps.add(1, ordering: .relaxed) }
 
     func observe(_ clock: HybridTimestamp) {
@@ -379,25 +381,5 @@ package struct ReplayProgress: Sendable {
     package init(entries: UInt64 = 0, remaining: UInt64 = 0) {
         self.entries = entries
         self.remaining = remaining
-    }
-}
-
-/// A late-bound forwarder of inputs to the scheduler. It connects two threads that are created one
-/// after the other.
-final class SchedulerRelay: Sendable {
-    /// A box for a closure. A closure stored directly in a generic container would gain another
-    /// reabstraction thunk on every read.
-    private struct Target: Sendable {
-        let send: @Sendable (SchedulerInput) -> Void
-    }
-    private let target: Mutex<Target?> = Mutex(nil)
-
-    func connect(_ send: @escaping @Sendable (SchedulerInput) -> Void) {
-        target.withLock { $0 = Target(send: send) }
-    }
-
-    func send(_ input: SchedulerInput) {
-        let target = self.target.withLock { $0 }
-        target?.send(input)
     }
 }

@@ -14,12 +14,12 @@ import Synchronization
 package final class SteppedNode<Store: KeyValueStore> {
     package let node: Node<Store>
     package let findings: [LogFinding]
-    private let scheduler: SchedulerLoop
+    private let scheduler: SchedulerLoop<Store>
     private var storage = StorageOrder()
     private var liveness: LivenessLoop
     private var transfers: TransferLoop<Store>
     private var livenessInputs: [LivenessInput] = []
-    private var items: [SchedulerLoop.Item] = []
+    private var items: [SchedulerItem] = []
     private var batches: [LogBatch] = []
 
     /// Recovers the stored state and opens a replica of every partition.

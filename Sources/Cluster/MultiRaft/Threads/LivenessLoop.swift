@@ -143,7 +143,7 @@ struct LivenessLoop {
 extension Node {
     var livenessEffects: LivenessLoop.Effects {
         LivenessLoop.Effects(
-            send: send,
+            send: { [delegate] in delegate.send($0) },
             updateSupport: { [scheduler] in scheduler.inbox.put(.support($0)) },
             probeDisk: { [liveness, storage] in
                 liveness.awaitDisk()

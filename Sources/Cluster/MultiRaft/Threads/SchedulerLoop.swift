@@ -24,53 +24,25 @@ package struct NodeTime: Sendable {
     )
 }
 
+/// An input of `SchedulerLoop`.
+enum SchedulerItem: Sendable {
+    case input(SchedulerInput)
+    /// The support between nodes has changed.
+    case support(NodeSupport)
+    /// A closure to run on the scheduler between two iterations.
+    case control(@Sendable (inout ReplicaScheduler) -> Void)
+    case stop
+}
+
 /// The I/O shell around `ReplicaScheduler`. It owns a node's replicas, runs one scheduler iteration
 /// per pass and performs the resulting effects.
 ///
 /// Both the scheduler thread and the simulator run this loop. It contains no Matrix or Raft logic.
 /// It is a class because reading a property of an optional struct would copy the whole scheduler.
-final class SchedulerLoop {
-    enum Item: Sendable {
-        case input(SchedulerInput)
-        /// The support between nodes has changed.
-        case support(NodeSupport)
-        /// A closure to run on the scheduler between two iterations.
-        case control(@Sendable (inout ReplicaScheduler) -> Void)
-        case stop
-    }
-
-    /// The side effects of a pass, in the order in which they occur.
-    struct Effects: Sendable {
-        /// Submits a batch to the storage thread.
-        let store: @Sendable (LogBatch) -> Void
-        /// Sends the messages that need no disk write or whose write is already durable.
-        let send: @Sendable (SchedulerOutput) -> Void
-        /// Requests a log read for a follower.
-        let read: @Sendable (LogRead) -> Void
-        /// Starts a step of a Raft snapshot, or a compaction.
-        let runSnapshotTask: @Sendable (SnapshotTask) -> Void
-        /// Receives the timestamp and the changes of each iteration before its rows become readable.
-        let observe: @Sendable (HybridTimestamp, [AppliedChanges]) -> Void
-        let rows: any KeyValueStore
-        /// Random bytes from the kernel.
-        let entropy: @Sendable (Int) -> [UInt8]
-        /// Receives the time, on `NodeTime.monotonic`, at which a partition's rows were last known
-        /// to be up to date.
-        let recordUpToDate: @Sendable (PartitionID, MonotonicTime) -> Void
-        /// Publishes the changes and then releases the responses.
-        let after: @Sendable (SchedulerOutput) -> Void
-        /// Called between potentially slow operations to show the watchdog that the scheduler is
-        /// making progress.
-        let keepAlive: @Sendable () -> Void
-    }
-
-    /// Creates a requested replica and returns it with the initial rows of its log.
-    typealias ReplicaFactory =
-        @Sendable (AddReplicaRequest.Replica) throws -> (PartitionReplica, rows: WriteBatch)
-
-    private let effects: Effects
+final class SchedulerLoop<Store: KeyValueStore> {
+    /// The node owns the loop.
+    private unowned let node: Node<Store>
     private let time: NodeTime
-    private let make: ReplicaFactory
     private var scheduler: ReplicaScheduler
     private var tickCounter: TickCounter
     private var heartbeats = HeartbeatTimes()
@@ -81,16 +53,10 @@ final class SchedulerLoop {
     private var inputs: [SchedulerInput] = []
     private(set) var load: SchedulerLoad
 
-    init(
-        _ scheduler: ReplicaScheduler,
-        _ effects: Effects,
-        _ time: NodeTime,
-        make: @escaping ReplicaFactory
-    ) {
+    init(_ scheduler: ReplicaScheduler, of node: Node<Store>) {
         self.scheduler = scheduler
-        self.make = make
-        self.effects = effects
-        self.time = time
+        self.node = node
+        time = node.time
         tickCounter = TickCounter(startingAt: time.monotonic())
         load = SchedulerLoad(startingAt: time.monotonic())
     }
@@ -100,7 +66,7 @@ final class SchedulerLoop {
         needsIteration ? .zero : min(tickCounter.next, pauseEnd ?? .distantFuture)
     }
 
-    private static func latestSupport(_ items: [Item]) -> NodeSupport? {
+    private static func latestSupport(_ items: [SchedulerItem]) -> NodeSupport? {
         for case .support(let support) in items.reversed() { return support }
         return nil
     }
@@ -113,7 +79,7 @@ final class SchedulerLoop {
     /// Runs one scheduler iteration over `items` and performs its effects.
     ///
     /// - Returns: False if this was the last pass.
-    func pass(_ items: [Item]) throws -> Bool {
+    func pass(_ items: [SchedulerItem]) throws -> Bool {
         inputs.removeAll(keepingCapacity: true)
         // Ticks go first, because other inputs may rely on support that has since expired. Only the
         // latest support update precedes them, backdated, because other nodes continued to grant
@@ -139,41 +105,78 @@ final class SchedulerLoop {
             case .stop: keepAlive = false
             }
         }
-        let output = try scheduler.run(
-            inputs,
-            now: time.wall(),
-            entropy: effects.entropy(32)
-        )
-        effects.keepAlive()
-        if let log = output.log { effects.store(log) }
-        if output.hasPeerMessages { effects.send(output) }
-        for read in output.logReads { effects.read(read) }
-        effects.observe(output.clock, output.applied)
+        let node = node
+        let shared = node.shared
+        let output = try scheduler.run(inputs, now: time.wall(), entropy: shared.random(32))
+        shared.recordStep()
+        if let log = output.log { node.storage.submit(log) }
+        // These messages need no disk write, or their write is already durable.
+        if output.hasPeerMessages { node.delegate.send(output.peers) }
+        for read in output.logReads { node.catchUp.inbox.put(read) }
+        // The clock and the homes must be known before the iteration's rows become readable.
+        shared.observe(output.clock)
+        shared.homes.record(output.applied)
         for cut in output.snapshotCuts {
-            try effects.rows.write(cut.rows, sync: false)
-            scheduler.beginSnapshot(cut, from: effects.rows.view())
+            try node.stateStore.write(cut.rows, sync: false)
+            scheduler.beginSnapshot(cut, from: node.stateStore.view())
         }
-        if let task = output.snapshotTask { effects.runSnapshotTask(task) }
-        if !output.state.isEmpty { try effects.rows.write(output.state, sync: false) }
-        effects.keepAlive()
+        if let task = output.snapshotTask { node.snapshotThread.inbox.put(task) }
+        if !output.state.isEmpty { try node.stateStore.write(output.state, sync: false) }
+        shared.recordStep()
         if let heartbeat = output.heartbeat { heartbeats.record(heartbeat, at: now) }
-        effects.after(output)
+        node.publishAndRespond(output)
         // Freshness is reported after publishing, so that a reader who sees it also finds the
         // published rows.
         for (partition, heartbeat) in output.fresh {
-            if let time = heartbeats.time(of: heartbeat) { effects.recordUpToDate(partition, time) }
+            guard let time = heartbeats.time(of: heartbeat) else { continue }
+            shared.recordUpToDate(partition, at: time)
         }
         needsIteration = output.needsAnotherIteration || !output.snapshotCuts.isEmpty
         pauseEnd =
             output.hasDeferredWork
             ? pauseEnd ?? now.adding(nanoseconds: Self.pauseNanoseconds) : nil
         for joining in output.admitted {
-            let (replica, rows) = try make(joining)
+            let (replica, rows) = try node.makeReplica(joining)
             scheduler.begin(replica, rows: rows)
-            effects.keepAlive()
+            shared.recordStep()
             needsIteration = true
         }
         load.recordPass(from: now, to: time.monotonic(), entries: output.log?.entries ?? 0)
         return keepAlive
+    }
+}
+
+extension Node {
+    /// Publishes the changes of an iteration whose rows are written, and then releases its responses.
+    fileprivate func publishAndRespond(_ output: SchedulerOutput) {
+        transfers.perform(output, shared, stateStore)
+        for applied in output.applied {
+            shared.setApplied(applied.partition, applied.applied)
+            if applied.partition == .control { shared.readTopology(from: stateStore, map) }
+            if applied.partition == .keys { keys.reloadGenerations() }
+            for case .keysDestroyed(let ids) in applied.changes {
+                keys.forget(ids)
+                scheduler.submitInline(.input(.keysChanged(ids)))
+            }
+            // The control partition matters too, because it lists the removed nodes.
+            if PartitionFault.isVital(applied.partition) { shared.keyRowsChanged() }
+        }
+        shared.record(output.faults)
+        shared.recordClocks(of: output)
+        if let ids = output.unreachablePartitions { shared.unreachablePartitions = ids }
+        shared.setFloor(output.floor)
+        if let nodes = output.peerNodes {
+            shared.others = nodes
+            liveness.inbox.put(.peers(nodes))
+        }
+        if let voters = output.voterNodes { liveness.inbox.put(.voters(voters)) }
+        if !output.applied.isEmpty { delegate.publish(shared.publishable(output.applied)) }
+        for found in output.divergences { settings.recordDivergence?(found) }
+        if let ids = output.partitionsBehind { shared.partitionsBehind = ids }
+        for typing in output.typing { delegate.receive(typing) }
+        shared.recordApplied(output.appliedEntries, bytes: output.state.byteSize)
+        if !output.responses.isEmpty {
+            delegate.batchResponses { shared.complete(output.responses) }
+        }
     }
 }

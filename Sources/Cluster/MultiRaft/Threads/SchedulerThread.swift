@@ -10,18 +10,18 @@ import Synchronization
 ///
 /// `@unchecked Sendable`: only the owner of the inbox, or the thread that has borrowed its work,
 /// accesses the loop.
-final class SchedulerThread: @unchecked Sendable {
-    let inbox = Inbox<SchedulerLoop.Item>()
+final class SchedulerThread<Store: KeyValueStore>: @unchecked Sendable {
+    let inbox = Inbox<SchedulerItem>()
     /// A copy of the loop's load, for other threads.
     let load = Mutex(SchedulerLoad(startingAt: .zero))
     private let failed: @Sendable (any Error) -> Void
     private let thread = DeferredThread(name: "scheduler")
-    private var loop: SchedulerLoop!
+    private var loop: SchedulerLoop<Store>!
 
     init(failed: @escaping @Sendable (any Error) -> Void) { self.failed = failed }
 
     /// - Parameter loop: Creates the loop. It is called on the new thread.
-    func start(_ loop: @escaping @Sendable () -> SchedulerLoop) {
+    func start(_ loop: @escaping @Sendable () -> SchedulerLoop<Store>) {
         thread.start { [self] in
             self.loop = loop()
             run()
@@ -36,7 +36,7 @@ final class SchedulerThread: @unchecked Sendable {
     /// Submits an item from a thread that has time to run a pass itself. Returns false if the
     /// scheduler has stopped and the item was dropped.
     @discardableResult
-    func submitInline(_ item: SchedulerLoop.Item) -> Bool {
+    func submitInline(_ item: SchedulerItem) -> Bool {
         let reception = inbox.putOrBorrow(item)
         guard reception == .borrowed else { return reception == .put }
         if !pass([item]) { inbox.close() }
@@ -46,12 +46,12 @@ final class SchedulerThread: @unchecked Sendable {
 
     /// Submits a write that is not urgent. If writes are frequent, it shares the pass and the
     /// `fsync` of the next one, and waits for at most one tick. Returns false if it was dropped.
-    func submitLazily(_ item: SchedulerLoop.Item) -> Bool {
+    func submitLazily(_ item: SchedulerItem) -> Bool {
         inbox.put(item, wakes: !load.withLock { $0.writesFrequently })
     }
 
     private func run() {
-        var items: [SchedulerLoop.Item] = []
+        var items: [SchedulerItem] = []
         while inbox.take(into: &items, until: loop.due, lends: loop.load.isLight) {
             // Another thread may already have done the work for which this thread was woken.
             if items.isEmpty, loop.due > MonotonicTime.now { continue }
@@ -61,7 +61,7 @@ final class SchedulerThread: @unchecked Sendable {
     }
 
     /// Returns false if this was the last pass.
-    private func pass(_ items: [SchedulerLoop.Item]) -> Bool {
+    private func pass(_ items: [SchedulerItem]) -> Bool {
         defer { load.withLock { $0 = loop.load } }
         do { return try loop.pass(items) } catch {
             failed(error)

@@ -116,7 +116,7 @@ struct SnapshotReceiver<Store: KeyValueStore> {
                 requests.append((to: source, message: .snapshotTransfer(request)))
             }
         }
-        if !requests.isEmpty { node.send(requests) }
+        if !requests.isEmpty { node.delegate.send(requests) }
     }
 
     // MARK: Responses

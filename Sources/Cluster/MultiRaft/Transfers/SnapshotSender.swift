@@ -38,7 +38,7 @@ struct SnapshotSender<Store: KeyValueStore> {
             response.content = .bytes(bytes)
             node.transfers.count { $0.bytesSent += UInt64(bytes.count) }
         }
-        node.send([(to: request.from, message: .snapshotTransfer(response))])
+        node.delegate.send([(to: request.from, message: .snapshotTransfer(response))])
     }
 
     mutating func releaseViews(now: MonotonicTime) {

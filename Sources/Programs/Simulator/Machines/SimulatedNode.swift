@@ -210,6 +210,29 @@ struct NodeOutput: Sendable {
     var failure: (any Error)?
 }
 
+/// The collector of a simulated node's messages and changes.
+private struct SimulatedNodeDelegate: NodeDelegate {
+    let output: Shared<NodeOutput>
+    let feed: ChangeFeed
+    let time: NodeTime
+
+    func send(_ messages: [(to: NodeID, message: PeerMessage)]) {
+        output.change { $0.messages += messages }
+    }
+
+    func publish(_ batches: [AppliedChanges]) {
+        for batch in batches {
+            feed.publish(batch.changes, partition: batch.partition, applied: batch.applied)
+            output.change { $0.applied.append((batch.partition, batch.applied)) }
+            for case .partitionReplaced(let partition) in batch.changes {
+                output.change { $0.replaced.append(partition) }
+            }
+        }
+    }
+
+    func receive(_ typing: PeerTyping) { feed.receive(typing, now: time.wall()) }
+}
+
 /// A production node that the simulation drives step by step.
 final class NodeProcess {
     let node: Node<SimulatedStore>
@@ -233,7 +256,6 @@ final class NodeProcess {
             output.change { $0.jobs += jobs }
         }
         self.feed = feed
-        let wall = machine.clock.time.wall
         var settings = settings
         settings.recordDivergence = { found in
             if found.counterpart == .majority {
@@ -252,17 +274,7 @@ final class NodeProcess {
             },
             time: machine.clock.time,
             writeWatermark: { _ in preconditionFailure("unexpected synchronous watermark write") },
-            send: { messages in output.change { $0.messages += messages } },
-            publish: { changes in
-                for one in changes {
-                    feed.publish(one.changes, partition: one.partition, applied: one.applied)
-                    output.change { $0.applied.append((one.partition, one.applied)) }
-                    for case .partitionReplaced(let partition) in one.changes {
-                        output.change { $0.replaced.append(partition) }
-                    }
-                }
-            },
-            onTyping: { feed.receive($0, now: wall()) },
+            delegate: SimulatedNodeDelegate(output: output, feed: feed, time: machine.clock.time),
             failed: { error in output.change { $0.failure = error } }
         )
         self.node = node

@@ -36,7 +36,7 @@ struct StaleReadTests {
                 let node = server.gateway.node
                 do throws(MatrixError) {
                     _ = try await server.gateway.commands.submitWithRetries {
-                        node.submitReceipts(set, node.map.partition(of: room), $0)
+                        node.submit(set, to: node.map.partition(of: room), $0)
                     }
                     return nil
                 } catch {

@@ -3,6 +3,7 @@ import Homeserver
 import KeyValue
 import MessageLog
 import MultiRaft
+import NodeTestSupport
 import Partitions
 import Primitives
 import Projections
@@ -125,8 +126,7 @@ final class WatchedCluster {
             },
             time: NodeTime(monotonic: { clock.monotonic }, wall: { clock.wall }),
             writeWatermark: { _ in },
-            send: { outgoing.add($0) },
-            publish: { _ in },
+            delegate: TestNodeDelegate(send: { outgoing.add($0) }),
             failed: { _ in }
         )
         machine.node = node
