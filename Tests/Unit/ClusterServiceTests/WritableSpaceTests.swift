@@ -38,4 +38,26 @@ struct WritableSpaceTests {
         #expect(space([.enough, .critical, .critical], down: NodeID(2), NodeID(3)) == .critical)
         #expect(space([.enough, .critical, .enough], down: NodeID(2), NodeID(3)) == .enough)
     }
+
+    @Test("A full node keeps replicating while a new leader may still need the former voters")
+    func leaderBehind() {
+        let (full, leader, other) = (NodeID(1), NodeID(2), NodeID(3))
+        func paused(leadersBehind: [NodeID], down: NodeID? = nil) -> Set<PartitionID> {
+            var group = ClusterStatus.Group(.control, voters: [full, leader, other])
+            group.leadersBehind = leadersBehind
+            let status = ClusterStatus(
+                own: full,
+                nodes: (group.voters + [NodeID(4)]).map {
+                    .init(id: $0, silentTicks: $0 == down ? nil : 0)
+                },
+                groups: [group, .init(.audit, voters: group.voters)]
+            )
+            let levels: [NodeID: StorageSpace] = [full: .critical, leader: .enough, other: .enough]
+            return status.partitionsToPause(levels, lagging: [])
+        }
+        #expect(paused(leadersBehind: []) == [.control, .audit])
+        #expect(paused(leadersBehind: [leader]) == [.audit])
+        // The last heartbeat of a failed node is never replaced.
+        #expect(paused(leadersBehind: [NodeID(4)], down: NodeID(4)) == [.control, .audit])
+    }
 }

@@ -55,6 +55,9 @@ package struct ClusterStatus: Hashable, Sendable {
         package var appliedInOtherRegion = LogIndex.zero
         /// The node of the last known leader, which may be down.
         package var leader: NodeID?
+        /// The nodes that have won an election, but know fewer committed entries than this node.
+        /// They can still require the quorum of voters that this node knows to be replaced.
+        package var leadersBehind: [NodeID] = []
 
         package init(_ partition: PartitionID, voters: [NodeID], outgoing: [NodeID] = []) {
             self.partition = partition
@@ -179,6 +182,11 @@ extension ReplicaScheduler {
                 .compactMap { peerTracker.lastHeartbeats[$0.id]?.first { $0.partition == id } }
                 .filter { $0.state != .gone }.map(\.closed.index).max() ?? .zero
             group.leader = leader == .none ? nil : leader.node
+            group.leadersBehind = peerTracker.nodes.filter { peer in
+                peerTracker.lastHeartbeats[peer]?.contains {
+                    $0.partition == id && $0.state == .newLeader && $0.commit < commit
+                } == true
+            }
             group.isChangePending = with(id) { $0.raft.isChangePending } ?? false
             groups.append(group)
             func isCurrent(_ applied: LogIndex) -> Bool {

@@ -39,7 +39,10 @@ extension ClusterStatus {
     ) -> Set<PartitionID> {
         // A node reports its level only after its start, for which it may need this one.
         let others = markingDown { $0 == own || levels[$0] ?? .critical == .critical }
-        let needed = Set(others.withoutQuorum).subtracting(lagging)
+        // A leader that was elected during a change of the voters learns that the change is complete
+        // only when the former voters have stored its first entry.
+        let awaited = groups.filter { $0.leadersBehind.contains(where: isUp) }.map(\.partition)
+        let needed = Set(others.withoutQuorum + awaited).subtracting(lagging)
         return Set(groups.map(\.partition)).subtracting(needed)
     }
 }
