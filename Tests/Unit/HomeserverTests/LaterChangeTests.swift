@@ -1,7 +1,6 @@
 import AuditLog
 import Encryption
 import Homeserver
-import KeyValue
 import MatrixModel
 import Primitives
 import Projections
@@ -386,21 +385,8 @@ struct LostAccountTests {
             secret: SecretKey(drawnBy: { .init(repeating: 1, count: $0) })
         )
         if isSnapshot {
-            let store = MemoryKeyValueStore(families: [.state])
-            var projector = Projector(space: .first(of: home), store: store)
-            try projector.apply(facts, at: LogIndex(2), term: Term(1), clock: .zero)
-            try store.write(projector.takeBatch().0, sync: false)
-            var rows: [(key: [UInt8], value: [UInt8])] = []
-            try store.scan(from: [], to: [0xFF], in: .state, reverse: false) { key, value in
-                rows.append((Array(key), Array(value)))
-                return true
-            }
-            for (key, value) in rows {
-                let table = try #require(Table(rawValue: key[RowSpace.prefixBytes]))
-                try key.withUnsafeBytes { bytes in
-                    var rest = KeyParser(bytes, skipping: RowSpace.prefixBytes + 1)
-                    try changes.recordRestored(rowOf: table, &rest, value[...], of: home)
-                }
+            try ProjectedRows(facts, in: home).forEach {
+                try changes.recordRestored(rowOf: $0, &$1, $2, of: home)
             }
         } else {
             for fact in facts { changes.recordRestored(fact, of: home) }
@@ -513,7 +499,7 @@ extension Fact {
     }
 }
 
-private func member(
+func member(
     _ id: EventID,
     _ value: String,
     by sender: UserID = "@m:t",
@@ -523,7 +509,7 @@ private func member(
     return roomEvent(id, "m.room.member", key: "@a:t", content: content, by: sender, after: after)
 }
 
-private func roomEvent(
+func roomEvent(
     _ id: EventID,
     _ type: ByteString,
     key: ByteString? = nil,

@@ -121,17 +121,15 @@ struct LostAccounts {
     }
 
     /// Processes a row of a Raft snapshot. A table has the rule of the facts that write it.
+    ///
+    /// If a restore must also revoke what a new table grants, convert its rows in `SnapshotFacts`.
     mutating func record(rowOf table: Table, _ key: KeyParser, _ value: ArraySlice<UInt8>) throws {
         var key = key
         switch table {
-        case .accountHome:
-            guard let user = key.last(as: UserID.self) else { return }
-            homes[user] = AccountHome(of: user, row: try Counter(Array(value))).partition
-        case .device, .accountData, .deviceKeys, .keyBackup, .backedUpKey, .mediaOfUser, .proposal,
+        case .device, .accountData, .keyBackup, .backedUpKey, .mediaOfUser, .proposal,
             .delayedEvent, .pusher:
             record(key.text(as: UserID.self))
-        case .email, .factors, .scimUser, .agentGrants, .openIDTokens, .cliLogins, .profile,
-            .emailDigest, .crossSigning, .dehydratedDevice:
+        case .scimUser, .agentGrants, .profile, .crossSigning, .dehydratedDevice:
             record(key.last(as: UserID.self))
         case .linkedMember: if key.text() != nil { record(key.last(as: UserID.self)) }
         case .credentialHashes:
@@ -139,8 +137,10 @@ struct LostAccounts {
             if kind?.impliesAccount == true { record(key.last(as: UserID.self)) }
         case .loginToken: record(try LoginTokenRow(Array(value)).userID)
         case .cliLoginCode: record(try DeviceCodeApproval(Array(value)).userID)
-        // The caller converts these rows to facts and events.
-        case .timeline, .role, .groupMember, .integration, .approval: break
+        // `SnapshotFacts` converts these rows.
+        case .accountHome, .timeline, .role, .groupMember, .integration, .approval, .email,
+            .emailDigest, .factors, .openIDTokens, .cliLogins, .deviceKeys:
+            break
         case .generations, .applied, .outboxRow, .outboxNext, .inboxSequence, .keyBlock,
             .commandResult, .outboxFloor, .group, .reconciliation, .restart, .snapshot, .roomByID,
             .roomHead, .eventByID, .currentState, .stateHistory, .stateLog, .receiptLog, .receipt,
@@ -166,7 +166,7 @@ struct LostAccounts {
         }
     }
 
-    mutating func record(_ event: StoredEvent) {
+    private mutating func record(_ event: StoredEvent) {
         guard let member = event.member else {
             if event.redacts == nil { keyIDs[event.sender] = event.senderKeyID }
             return

@@ -6,7 +6,7 @@ package import Projections
 /// The calculation of the facts that a restore appends, according to each fact's `RestoreRule`.
 ///
 /// For each partition, it receives the Raft snapshot, then the facts up to the restore point, and
-/// then the later facts.
+/// then the later facts. `SnapshotFacts` converts the rows of a snapshot, so the rules see only facts.
 package struct RestoredChanges {
     /// The feature level of the restored cluster: the highest one that the source has reached.
     package private(set) var level = FeatureLevel.lowest
@@ -55,6 +55,8 @@ package struct RestoredChanges {
     private var excludedDeletions: Set<Fact> = []
     private var rooms = RestoredRooms()
     private var lost = LostAccounts()
+    private var restoredRows = SnapshotFacts()
+    private var laterRows = SnapshotFacts()
     /// The files that were quarantined after the restore point and not released again.
     private var laterQuarantines: [PartitionID: Set<ByteString>] = [:]
 
@@ -96,27 +98,11 @@ package struct RestoredChanges {
         _ value: ArraySlice<UInt8>,
         of partition: PartitionID
     ) throws {
-        if let fact = try Fact(controlRowOf: table, &key, value) {
-            return recordRestored(fact, of: partition)
-        }
         if mayLackAccounts { try lost.record(rowOf: table, key, value) }
-        switch table {
-        case .account:
-            guard let user = key.last(as: UserID.self) else { return }
-            recordRestored(try AccountRow(Array(value)), of: user, in: partition)
-        case .roomByID:
-            guard let room = key.last(as: RoomID.self) else { return }
-            let row = try RoomRow(Array(value))
-            recordOwner(ByteString(room), of: row.keyID)
-            if needsEvents { rooms.recordRestored(room, row, of: partition) }
-        case .timeline:
-            guard needsEvents, let number = key.u64() else { return }
-            let row = try TimelineRow(Array(value))
-            rooms.recordRestored(row, in: number, of: partition)
-            if mayLackAccounts { lost.record(row.event) }
-        case .membership:
-            if needsEvents { rooms.recordDelivery(of: try MembershipRow(Array(value)).eventID) }
-        default: try sessions[partition, default: .init()].recordRestored(rowOf: table, &key, value)
+        guard needsEvents || !SnapshotFacts.isAboutEvents(table) else { return }
+        for fact in try restoredRows.facts(rowOf: table, key, value, of: partition) {
+            if case .eventAppended(let next) = fact { rooms.skipExpiredEvents(before: next) }
+            recordRestored(fact, of: partition)
         }
     }
 
@@ -126,7 +112,9 @@ package struct RestoredChanges {
         if mayLackAccounts { lost.record(fact) }
         switch fact.restoreRule {
         case .undoAccount(let account):
-            recordRestored(account.row, of: account.userID, in: partition)
+            sessions[partition, default: .init()].recordRestored(account)
+            if account.isAdministrator { roles.recordRestored(initialOwner: account.userID) }
+            recordOwner(ByteString(account.userID), of: account.keyID)
         case .keepLatest:
             if case .credentialsChanged(let change) = fact {
                 sessions[partition]?.recordRestored(change)
@@ -154,12 +142,6 @@ package struct RestoredChanges {
         }
     }
 
-    private mutating func recordRestored(_ row: AccountRow, of user: UserID, in home: PartitionID) {
-        sessions[home, default: .init()].recordRestored(row, of: user)
-        if row.isAdministrator { roles.recordRestored(initialOwner: user) }
-        recordOwner(ByteString(user), of: row.keyID)
-    }
-
     private mutating func recordOwner(_ owner: ByteString, of keyID: UInt64) {
         if revivedKeys.contains(keyID) { revivedOwners.append(owner) }
     }
@@ -174,12 +156,13 @@ package struct RestoredChanges {
         _ value: ArraySlice<UInt8>,
         of partition: PartitionID
     ) throws {
-        if table == .legalHold, let room = key.last(as: RoomID.self) {
-            let hold = try LegalHoldRow(Array(value))
-            laterHolds[partition, default: [:]][room] = LegalHoldSet(roomID: room, hold: hold)
-        } else if table == .media, let id = key.last() {
-            recordLater(try MediaRow(Array(value)), of: id, in: partition)
-        } else if let fact = try Fact(controlRowOf: table, &key, value) {
+        // Only the events of log entries are kept, so `keep` would ignore these rows.
+        guard !SnapshotFacts.isAboutEvents(table) else { return }
+        if table == .media, let id = key.last() {
+            return recordLater(try MediaRow(Array(value)), of: id, in: partition)
+        }
+        let facts = try laterRows.facts(rowOf: table, key, value, of: partition)
+        for fact in sessions[partition, default: .init()].changes(inLaterRow: facts) {
             if !discardedControlFacts.contains(fact) { keep(fact, of: partition) }
             if case .approvalSet(let change) = fact {
                 excludedDeletions.insert(.approvalSet(ApprovalSet(id: change.id, row: nil)))
@@ -188,8 +171,6 @@ package struct RestoredChanges {
             } else if case .integrationSet(let change) = fact {
                 excludedDeletions.insert(.integrationSet(IntegrationSet(removing: change.id)))
             }
-        } else {
-            try sessions[partition]?.recordLater(rowOf: table, &key, value)
         }
     }
 

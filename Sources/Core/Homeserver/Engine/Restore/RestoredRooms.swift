@@ -44,17 +44,11 @@ struct RestoredRooms {
         var origin: RoomID
         /// The number of upgrades since `origin`.
         var generation: Int
-        /// The users whose bans the upgrade copies.
-        var inheritedBans: Set<UserID>
     }
 
     private var rooms: [RoomID: Room] = [:]
     private var replacements: [RoomID: Replacement] = [:]
-    /// The banned users of each room in the original history, including the discarded bans.
-    private var bannedUsers: [RoomID: Set<UserID>] = [:]
-    /// The inherited bans whose copies have not been read yet.
-    private var awaitedBans: [RoomID: Set<UserID>] = [:]
-    private var roomsByNumber: [PartitionID: [UInt64: RoomID]] = [:]
+    private var bans = BanHistory()
     /// The events that must not be appended, because the log has them. An earlier restore may have
     /// copied them into a later timeline.
     private var restoredEvents: Set<EventID> = []
@@ -62,7 +56,6 @@ struct RestoredRooms {
     private var strippedEvents: Set<EventID> = []
     /// The restored member events that have reached the member's account.
     private var deliveredEvents: Set<EventID> = []
-    private var bans: Set<EventID> = []
     private var keptRedactions: Set<EventID> = []
 
     // MARK: Before the restore point
@@ -71,17 +64,9 @@ struct RestoredRooms {
         rooms[created.roomID] = Room(version: RoomVersion(rawValue: created.version))
     }
 
-    mutating func recordRestored(_ id: RoomID, _ row: RoomRow, of partition: PartitionID) {
-        rooms[id] = Room(version: RoomVersion(rawValue: row.version))
-        roomsByNumber[partition, default: [:]][row.number] = id
-    }
-
-    /// Processes a timeline row. State events never expire, so these rows show the room's state.
-    mutating func recordRestored(_ row: TimelineRow, in number: UInt64, of partition: PartitionID) {
-        guard let id = roomsByNumber[partition]?[number] else { return }
-        // The rows omit expired messages, which is not a gap.
-        rooms[id]?.depth = row.event.depth
-        recordRestored(row.event, in: id)
+    /// Records that the events before one of a Raft snapshot can have expired, which is not a gap.
+    mutating func skipExpiredEvents(before next: EventAppended) {
+        rooms[next.roomID]?.depth = next.event.depth
     }
 
     mutating func recordRestored(_ event: StoredEvent, in room: RoomID) {
@@ -95,7 +80,7 @@ struct RestoredRooms {
         if let member = event.member {
             let membership = membershipValue(event)
             rooms[room]?.members[member] = (membership, event.eventID)
-            recordMembership(event, of: member, in: room)
+            bans.record(event, of: member, in: room)
             if membership != "join" { restoredEvents.insert(event.eventID) }
         } else if event.stateKey == "" {
             if SendEvent.policySlots.contains(StateSlot(event.type.raw)) {
@@ -105,16 +90,6 @@ struct RestoredRooms {
             if RoomHead.strippedTypes.contains(event.type.raw) {
                 strippedEvents.insert(event.eventID)
             }
-        }
-    }
-
-    private mutating func recordMembership(_ event: StoredEvent, of member: UserID, in room: RoomID)
-    {
-        if membershipValue(event) == "ban" {
-            bans.insert(event.eventID)
-            bannedUsers[room, default: []].insert(member)
-        } else {
-            bannedUsers[room]?.remove(member)
         }
     }
 
@@ -147,14 +122,11 @@ struct RestoredRooms {
         let event = fact.event
         guard !restoredEvents.contains(event.eventID) else { return nil }
         let (kind, subject) = fact.laterChange
-        if let member = event.member {
-            recordMembership(event, of: member, in: fact.roomID)
-            if awaitedBans[fact.roomID]?.remove(member) != nil, kind == .ban {
-                restoredEvents.insert(event.eventID)
-                return nil
-            }
+        if let member = event.member, bans.record(event, of: member, in: fact.roomID) {
+            restoredEvents.insert(event.eventID)
+            return nil
         }
-        let isUnban = kind == .removal && !bans.isDisjoint(with: event.authEvents)
+        let isUnban = kind == .removal && bans.replacesBan(event)
         let sender = ByteString(event.sender)
         return LaterChange(isUnban ? .unban : kind, by: sender, of: subject, at: time)
     }
@@ -180,14 +152,13 @@ struct RestoredRooms {
             replacements[id]
             ?? Replacement(
                 origin: replacements[old]?.origin ?? old,
-                generation: (replacements[old]?.generation ?? 0) + 1,
-                inheritedBans: bannedUsers[old] ?? []
+                generation: (replacements[old]?.generation ?? 0) + 1
             )
         if replacements.updateValue(replacement, forKey: id) == nil {
-            awaitedBans[id] = replacement.inheritedBans
+            bans.recordUpgrade(of: old, to: id)
         }
         // The original ban stands for its copy, so an unban in the replacement ends it.
-        for member in replacement.inheritedBans {
+        for member in bans.inheritedBans(of: id) {
             let ban = rooms[replacement.origin]?.exclusions[member]?.removeValue(forKey: old)
             rooms[replacement.origin]?.exclusions[member]?[id] = ban
         }

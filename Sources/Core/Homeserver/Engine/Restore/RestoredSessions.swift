@@ -5,8 +5,7 @@ import Projections
 
 /// The calculation of the accounts, tokens and one-time keys that a restore changes in one partition.
 ///
-/// It receives the partition's Raft snapshot, then the facts up to the restore point, and then the
-/// later facts.
+/// It receives the partition's facts up to the restore point, and then the later facts.
 struct RestoredSessions {
     /// The devices that are logged in at the restore point.
     private(set) var devices: [UserID: Set<DeviceID>] = [:]
@@ -35,72 +34,9 @@ struct RestoredSessions {
     /// The last revocation of each kind for each account, device and token.
     private var revocations: [RestoreRule.Subject: Fact] = [:]
 
-    /// Processes a row of the Raft snapshot.
-    mutating func recordRestored(
-        rowOf table: Table,
-        _ key: inout KeyParser,
-        _ value: ArraySlice<UInt8>
-    ) throws {
-        switch table {
-        case .device:
-            // A dehydrated device has no token.
-            guard let user = key.text(as: UserID.self), let id = key.last(as: DeviceID.self),
-                try !DeviceRow(Array(value)).tokenMAC.isEmpty
-            else { return }
-            devices[user, default: []].insert(id)
-        case .deviceKeys:
-            guard let user = key.text(as: UserID.self), let id = key.last(as: DeviceID.self)
-            else { return }
-            recordKeys(of: user, id, last: nil)
-        case .oneTimeKey:
-            guard let user = key.text(as: UserID.self), let id = key.text(as: DeviceID.self)
-            else { return }
-            recordKeys(of: user, id, last: try OneTimeKeyRow(Array(value)).key)
-        case .email:
-            guard let user = key.last(as: UserID.self) else { return }
-            addresses[user] = try EmailRow(Array(value))
-        case .cliLogins:
-            if let user = key.last(as: UserID.self) { cliUsers.insert(user) }
-        case .openIDTokens:
-            if let user = key.last(as: UserID.self) { openIDUsers.insert(user) }
-        // `RestoredChanges` reads these rows itself.
-        case .account, .roomByID, .timeline, .membership, .userGroup, .groupMember, .groupLink:
-            break
-        // Handle a table above, or in `Fact.init(controlRowOf:_:_:)`, if a restore must revoke what
-        // its rows grant, because the log no longer has the facts that wrote them.
-        case .generations, .applied, .outboxRow, .outboxNext, .inboxSequence, .keyBlock,
-            .linkedMember, .linkedRoom, .removal, .queuedLock,
-            .commandResult, .outboxFloor, .group, .snapshot, .roomHead, .eventByID,
-            .eventByTimestamp,
-            .earlyExpiry, .reconciliation,
-            .currentState, .stateHistory, .stateLog, .receiptLog, .receipt, .publicRoom, .relation,
-            .report, .relationBy, .relationSummary, .threadOrder, .relationTargets, .pendingMember,
-            .accessToken, .profile, .scimUser, .emailDigest, .accountData, .filter, .loginToken,
-            .accountDataCounts, .accountDataLog, .pusher, .pusherOwner, .pushed, .spentCodes,
-            .credentialHashes, .factors, .delayedEvent, .assistantUsage, .agentGrants, .proposal,
-            .deliveryCursor, .setAsideEvent, .alias, .aliasOfRoom, .externalAccount, .wrappedKey,
-            .keyAllocation, .keyErasure, .serverKeyGeneration, .node, .joinToken, .backupPlan,
-            .backupWindow, .backupDrill, .earlierDrills, .mediaStore, .restoration, .placement,
-            .featureLevel, .regionRecovery, .restart, .importState, .importedToken,
-            .stopLease, .queuedEmail, .inviteeKey, .emailCharges, .userSpelling, .accountHome,
-            .retentionPolicy, .expiryPause, .alertSilences, .integration, .agentsStopped, .role,
-            .approval, .invitation, .serviceToken, .ipRuleSet, .pendingRuleChange, .cliLoginCode,
-            .record, .deviceCounts, .oneTimeKeyName, .toDevice, .keyUpdates, .crossSigning,
-            .keySignature, .keyBackup, .backedUpKey, .dehydratedDevice, .deviceList, .deviceListLog,
-            .deviceListSequence,
-            .media, .mediaOfUser, .mediaCounts, .blobLog, .legalHold, .heldOriginal, .holdGrace,
-            .deferredPurge, .detection, .baseline, .auditEntry, .auditTree, .auditCheckpoint,
-            .auditMonth, .auditMetadata, .policy:
-            break
-        #if TEST_FEATURE_LEVEL
-        case .testMarker: break
-        #endif
-        }
-    }
-
     /// Records an account that exists at the restore point.
-    mutating func recordRestored(_ account: AccountRow, of user: UserID) {
-        accounts[user] = account
+    mutating func recordRestored(_ created: AccountCreated) {
+        accounts[created.userID] = created.row
     }
 
     /// Records a password from before the restore point.
@@ -122,15 +58,11 @@ struct RestoredSessions {
         case .revokeReplacedToken(let fact): devices[fact.userID, default: []].insert(fact.deviceID)
         case .signOut(let fact): devices[fact.userID]?.subtract(fact.deviceIDs)
         case .voidOneTimeKeys(let fact):
-            recordKeys(of: fact.userID, fact.deviceID, last: fact.oneTime.last)
+            let last = fact.oneTime.last ?? keyOwners[fact.userID]?[fact.deviceID]?.last
+            keyOwners[fact.userID, default: [:]][fact.deviceID] = .init(fact.deviceID, last: last)
         case .endCLILogins(let user): cliUsers.insert(user)
         case .revokeOpenIDTokens(let user): openIDUsers.insert(user)
         }
-    }
-
-    private mutating func recordKeys(of user: UserID, _ id: DeviceID, last: NamedKey?) {
-        let known = keyOwners[user]?[id]?.last
-        keyOwners[user, default: [:]][id] = .init(id, last: last ?? known)
     }
 
     /// Processes the creation of an account after the restore point.
@@ -284,58 +216,39 @@ struct RestoredSessions {
         return !reusedNames.contains(user)
     }
 
-    /// Processes a row of a later Raft snapshot, which reflects the changes in missing entries.
-    mutating func recordLater(
-        rowOf table: Table,
-        _ key: inout KeyParser,
-        _ value: ArraySlice<UInt8>
-    ) throws {
-        guard [.account, .factors, .email, .emailDigest].contains(table),
-            let user = key.last(as: UserID.self), let restored = accounts[user]
-        else { return }
-        let account = try table == .account ? AccountRow(Array(value)) : nil
-        if let account, account.keyID != restored.keyID {
-            return recordReuse(of: user, at: account.createdAt)
-        }
-        guard !restored.isDeactivated || table == .email else { return }
+    /// Returns those facts of a later Raft snapshot's row that stand for changes in missing entries.
+    ///
+    /// A row shows a state, but not whether that state is new. It also shows which account has a name.
+    mutating func changes(inLaterRow facts: [Fact]) -> [Fact] {
         auditedAccount = nil
-        if table == .email {
-            return narrow(to: EmailSet(userID: user, row: try EmailRow(Array(value))))
-        } else if table == .emailDigest {
-            return narrow(to: EmailDigestSet(userID: user, row: try EmailDigestRow(Array(value))))
+        switch facts.first {
+        case .accountCreated(let created)?: return changes(of: created, in: facts.dropFirst())
+        // Their rules revoke after any change. Missing entries end all these sessions anyway.
+        case .deviceAdded?, .cliLoginsSet?, .openIDTokensSet?: return []
+        default: return facts
         }
-        guard let account else {
-            let factors = FactorsSet(
-                userID: user,
-                ciphertext: try EncryptedRow(Array(value)).ciphertext
-            )
-            return keepLatest(.factorsSet(factors), for: .factors(user))
+    }
+
+    private mutating func changes(of created: AccountCreated, in facts: ArraySlice<Fact>) -> [Fact]
+    {
+        let user = created.userID
+        guard let restored = accounts[user] else { return [] }
+        guard created.keyID == restored.keyID else {
+            recordReuse(of: user, at: created.createdAt)
+            return []
         }
+        guard !restored.isDeactivated else { return [] }
         reusedNames.remove(user)
-        narrow(to: AccountKindSet(userID: user, kind: account.kind))
-        guard !account.isDeactivated else {
+        guard case .accountDeactivated? = facts.last else { return Array(facts) }
+        return facts.filter { fact in
+            switch fact {
+            case .accountKindSet: true
             // A deactivation whose entry was read may have been discarded.
-            guard deactivations[user] == nil else { return }
-            deactivations[user] = false
-            return lock(user)
+            case .accountDeactivated: deactivations[user] == nil
+            // The deactivation has deleted the password, which the restored account keeps.
+            default: false
+            }
         }
-        let credentials = CredentialsChanged(
-            userID: user,
-            encryptedCredentials: account.encryptedCredentials,
-            passwordVersion: account.passwordVersion
-        )
-        keepLatest(.credentialsChanged(credentials), for: .password(user))
-        if account.sessionsEndedAt > restored.sessionsEndedAt {
-            let ended = SessionsEnded(
-                userID: user,
-                deviceIDs: [],
-                passwordVersion: 0,
-                at: account.sessionsEndedAt
-            )
-            keepLatest(.sessionsEnded(ended), for: .sessions(user))
-        }
-        let locks = AccountLocked(userID: user, locks: account.restrictions)
-        keepLatest(.accountLocked(locks), for: .locks(user))
     }
 
     /// Creates the replacement of a lost account, which `finish` then deactivates.
