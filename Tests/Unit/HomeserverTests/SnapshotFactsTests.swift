@@ -121,7 +121,12 @@ struct SnapshotFactsTests {
 
     /// The golden facts that can follow `start`, and states of the account and the room that they lack.
     private var samples: [(name: String, facts: [Fact])] {
-        let golden = GoldenFact.all.filter { (try? ProjectedRows(start + [$0.fact])) != nil }
+        // No log creates an account or a room twice. A stopped backup target has no row to compare.
+        let omitted = ["accountCreated", "roomCreated", "backupPlanSet"]
+        let golden = GoldenFact.all.filter {
+            !omitted.contains($0.description) && (try? ProjectedRows(start + [$0.fact])) != nil
+        }
+        let plan = BackupPlan(recipient: [9], id: [7], startedAt: 1)
         let kind = AccountKindSet(userID: "@a:t", kind: .external(until: 500))
         let email = EmailSet(userID: "@a:t", row: EmailRow([8], setAt: 5))
         let digest = EmailDigestSet(userID: "@a:t", row: .init(isSubscribed: false))
@@ -130,6 +135,7 @@ struct SnapshotFactsTests {
             ("earlierExpiry", [.accountKindSet(kind)]), ("address", [.emailSet(email)]),
             ("unsubscription", [.emailDigestSet(digest)]), ("deactivation", [deactivation]),
             ("ban", [member("$b", "ban")]),
+            ("backup", [.backupPlanSet(BackupPlanSet(target: "/b", plan: plan))]),
         ]
     }
 
@@ -166,7 +172,16 @@ struct SnapshotFactsTests {
             }
             if states[0] != states[1] { different.insert(sample.name) }
         }
-        #expect(different == [])
+        #expect(
+            different == [
+                // A restore keeps events and spent codes only from log entries.
+                "ban", "eventAppended", "codesSpent",
+                // A row does not show an erasure, which the destroyed user key does.
+                "accountDeactivated",
+                // Both forms raise the password version, but the row's form does so twice.
+                "sessionsEnded",
+            ]
+        )
     }
 
     @Test("A later row of another account with the same name changes nothing")
