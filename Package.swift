@@ -89,8 +89,18 @@ func library(_ path: String, linking libraries: [String] = []) -> Target {
 }
 
 /// A plugin that generates source code during the build.
-func plugin(_ path: String) -> Target {
-    .plugin(name: name(at: path), capability: .buildTool(), path: "Sources/\(path)")
+func plugin(_ path: String, _ names: [String] = []) -> Target {
+    .plugin(
+        name: name(at: path),
+        capability: .buildTool(),
+        dependencies: dependencies(names),
+        path: "Sources/\(path)"
+    )
+}
+
+/// A program that a plugin runs. It gets none of the flags of a variant.
+func buildTool(_ path: String) -> Target {
+    .executableTarget(name: name(at: path), path: "Sources/\(path)")
 }
 
 /// Compiles the PO files in a module's `Catalogues` directory into that module.
@@ -298,6 +308,8 @@ let package = Package(
 
         // MARK: Programs
         plugin("Programs/EmbedCatalogues"),
+        plugin("Programs/CompileSchemas", ["schema-compiler"]),
+        buildTool("Programs/schema-compiler"),
         effectful(
             "Programs/SynapseImport",
             ["ArchiveFormat", "CPostgres", "CSQLite", "Configuration", "MatrixRules"]
@@ -390,7 +402,12 @@ let package = Package(
         tests("AdminAPITests", ["AdminAPI"]),
         tests("AdminProtocolTests", ["AdminProtocol"]),
         tests("AlertingTests", ["Alerting"]),
-        tests("ArchitectureTests", at: "Architecture", []),
+        tests(
+            "ArchitectureTests",
+            at: "Architecture",
+            [],
+            excluding: ["hand-written-decoders.txt"]
+        ),
         tests("AuditTrailTests", ["AuditTrail", "KeyFiles"]),
         tests("BackupFormatTests", ["BackupFormat", "TestLiterals"]),
         tests("BackupServiceTests", ["BackupService"]),
@@ -458,6 +475,16 @@ let package = Package(
     cxxLanguageStandard: .cxx17
 )
 
+// These modules contain schemas, or code that the schemas of other modules declare.
+let generatedModules: Set = [
+    "AdminAPI", "AdminProtocol", "Alerting", "BackupFormat", "ClusterReports", "Configuration",
+    "Credentials", "Detectors", "Homeserver", "Media", "Partitions", "PeerCatalogue", "Primitives",
+    "Projections", "Queries", "RaftSnapshots", "warbler",
+]
+for target in package.targets where generatedModules.contains(target.name) {
+    target.plugins = [.plugin(name: "CompileSchemas")]
+}
+
 // Only this variant links libFuzzer.
 if variant == "fuzz" {
     package.targets.append(
@@ -488,8 +515,11 @@ do {
     }
 }
 
+/// The executables of the variant, which a `buildTool` is not.
+let programTargets = package.targets.filter { $0.type == .executable && $0.swiftSettings != nil }
+
 // `-z now` resolves all symbols at start-up, so that the loader can make their table read-only.
-for target in package.targets where target.type == .executable {
+for target in programTargets {
     target.linkerSettings = [.unsafeFlags(linkerFlags + ["-Xlinker", "-z", "-Xlinker", "now"])]
 }
 
@@ -550,7 +580,7 @@ if variant == "thread" {
             linkerSettings: wrapped.map { .unsafeFlags(["-Xlinker", "--wrap=\($0)"]) }
         )
     )
-    for target in package.targets where target.type == .executable {
+    for target in programTargets {
         target.dependencies.append("CSanitizerHooks")
     }
 }
@@ -562,8 +592,10 @@ if let selectedTests { package.targets.removeAll { $0.isTest && $0.name != selec
 // `Deploy/build` names the programs that it needs, so that one build compiles them side by side.
 if let programs = Context.environment["WARBLER_PROGRAMS"]?.split(separator: " ").map(String.init) {
     let needsTests = programs.contains { $0.hasSuffix(".xctest") }
-    let roots = package.targets.filter { $0.isTest ? needsTests : programs.contains($0.name) }
+    let roots = package.targets.filter {
+        $0.isTest ? needsTests : $0.type == .plugin || programs.contains($0.name)
+    }
     let needed = Set(roots.flatMap { [$0.name] + $0.dependencies.map(name(of:)) })
-    package.targets.removeAll { !needed.contains($0.name) && $0.type != .plugin }
+    package.targets.removeAll { !needed.contains($0.name) }
     package.products.removeAll { !needed.contains($0.name) }
 }

@@ -12,7 +12,7 @@ UNIT_TESTS=warblerPackageTests.xctest
 
 # The programs that only tests and benchmarks run.
 # shellcheck disable=SC2034
-TEST_PROGRAMS=(warbler-sim micro-benchmarks audit-forger reference-data)
+TEST_PROGRAMS=(warbler-sim micro-benchmarks audit-forger reference-data schema-compiler)
 
 # The packages needed to build and run the server. libvips-tools creates thumbnails, and
 # libxml2-utils parses pages for URL previews.

@@ -9,7 +9,7 @@ struct ActionTests {
 
     @Test("No route is added without its action")
     func routes() throws {
-        let files = Self.groups.flatMap(SourceTree.swiftFiles)
+        let files = Self.groups.flatMap(SourceTree.sourceFiles)
         let third = try SourceTree.words(#"[rR]outer\.add\([^,]+,[^,]+,\s*(\w+:?)"#, in: files)
         #expect(third == ["for:"])
     }
@@ -25,7 +25,7 @@ struct ActionTests {
 
     private func files(under directories: [String], matching pattern: String) throws -> Set<String>
     {
-        let files = directories.flatMap(SourceTree.swiftFiles).filter {
+        let files = directories.flatMap(SourceTree.sourceFiles).filter {
             !$0.hasPrefix("Network/HTTPService/")
         }
         return Set(try files.filter { try !SourceTree.words("(\(pattern))", in: [$0]).isEmpty })

@@ -19,7 +19,7 @@ struct BoundaryTests {
     @Test("A module imports only its dependencies and theirs", arguments: ModuleTable.modules)
     func imports(module: ModuleTable.Module) throws {
         guard module.kind != .foreign else { return }
-        for file in SourceTree.swiftFiles(under: module.path) {
+        for file in SourceTree.sourceFiles(under: module.path) {
             let violations = BoundaryRules.importViolations(try SourceTree.read(file), in: module)
             #expect(violations.isEmpty, "\(file): \(violations.joined(separator: "; "))")
         }
@@ -29,7 +29,7 @@ struct BoundaryTests {
     func noIdleImports(module: ModuleTable.Module) throws {
         guard module.kind != .foreign else { return }
         var imported: Set<String> = []
-        for file in SourceTree.swiftFiles(under: module.path) {
+        for file in SourceTree.sourceFiles(under: module.path) {
             let lines = SourceScanner.codeLines(try SourceTree.read(file))
             imported.formUnion(SourceScanner.imports(lines).map(\.module))
         }
@@ -38,7 +38,7 @@ struct BoundaryTests {
 
     @Test("Pure modules do not await, read a clock or print", arguments: ModuleTable.modules)
     func purity(module: ModuleTable.Module) throws {
-        for file in SourceTree.swiftFiles(under: module.path) {
+        for file in SourceTree.sourceFiles(under: module.path) {
             let violations = BoundaryRules.purityViolations(try SourceTree.read(file), in: module)
             #expect(violations.isEmpty, "\(file): \(violations.joined(separator: "; "))")
         }
@@ -47,7 +47,7 @@ struct BoundaryTests {
     @Test("No source file exceeds 600 lines")
     func fileLengths() throws {
         for module in ModuleTable.modules {
-            for file in SourceTree.swiftFiles(under: module.path) {
+            for file in SourceTree.sourceFiles(under: module.path) {
                 let lines = try SourceTree.read(file).lines.count
                 #expect(lines <= 600, "\(file) has \(lines) lines")
             }

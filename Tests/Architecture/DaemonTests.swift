@@ -8,7 +8,7 @@ struct DaemonTests {
 
     /// Returns the Swift files in the directory of the module that has a file named `marker`.
     private static func files(ofModuleWith marker: String) throws -> [String] {
-        let modules = try SourceTree.modules().map { SourceTree.swiftFiles(under: $0) }
+        let modules = try SourceTree.modules().map { SourceTree.sourceFiles(under: $0) }
         return try #require(modules.first { $0.contains { $0.hasSuffix("/" + marker) } })
     }
 
@@ -48,7 +48,7 @@ struct DaemonTests {
     /// The check compares names, so it cannot detect a second job of a tested type.
     @Test("The unit tests use every type that declares a job")
     func jobTests() throws {
-        let tests = ["../Tests/Unit", "../Tests/Support"].flatMap(SourceTree.swiftFiles)
+        let tests = ["../Tests/Unit", "../Tests/Support"].flatMap(SourceTree.sourceFiles)
         let tested = try SourceTree.words(#"\b([A-Z]\w+)"#, in: tests)
         let types = try SourceTree.files(under: ".", containing: "Job(")
             .filter { try !SourceTree.words(#"\b(Job)\("#, in: [$0]).isEmpty }
@@ -60,7 +60,7 @@ struct DaemonTests {
     @Test("Only Platform creates timers")
     func timers() throws {
         let platform = try Self.files(ofModuleWith: "JobRunner.swift")
-        let others = try SourceTree.modules().flatMap { SourceTree.swiftFiles(under: $0) }.filter {
+        let others = try SourceTree.modules().flatMap { SourceTree.sourceFiles(under: $0) }.filter {
             !platform.contains($0)
         }
         #expect(others.count > 100)

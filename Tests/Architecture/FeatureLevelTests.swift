@@ -41,7 +41,7 @@ struct FeatureLevelTests {
 
     @Test("Only `FeatureLevel.swift` and the migrations compare with a particular level")
     func sources() throws {
-        let files = try SourceTree.modules().flatMap { SourceTree.swiftFiles(under: $0) }
+        let files = try SourceTree.modules().flatMap { SourceTree.sourceFiles(under: $0) }
         #expect(files.contains(Self.exempt[0]))
         for file in files where !Self.exempt.contains(where: file.hasPrefix) {
             #expect(

@@ -6,7 +6,7 @@ import Testing
 struct GuideCitationTests {
     /// The sources of the programs, and the files that the packages, the image and the chart contain.
     private let files =
-        SourceTree.swiftFiles(under: ".")
+        SourceTree.sourceFiles(under: ".")
         + ["Container", "Debian", "Helm", "Monitoring"].flatMap { folder in
             SourceTree.textFiles(under: "../Deploy/\(folder)")
         }.filter { file in
@@ -36,7 +36,7 @@ struct GuideCitationTests {
     @Test("Every citation names exactly one installed page, and a section that exists")
     func citedGuidesExist() throws {
         let citations = try SourceTree.words(
-            #"(?:warbler[\s\\]+guide[\s\\]+|guide: "|guideURL\(")([A-Z][\w/#-]*)"#,
+            #"(?:warbler[\s\\>]+guide[\s\\>]+|guide: "|guideURL\(")([A-Z][\w/#-]*)"#,
             in: files.filter { try SourceTree.read($0).containsBytes(of: "guide") }
         )
         #expect(citations.count > 50)

@@ -7,7 +7,7 @@ enum ModuleTable {
         case pure
         /// Code that may use threads, files, sockets and clocks.
         case effectful
-        /// C or C++ code with a C interface, or a build plugin. These tests do not check its sources.
+        /// C or C++ code with a C interface, or a part of the build. These tests do not check its sources.
         case foreign
     }
 
@@ -53,16 +53,16 @@ enum ModuleTable {
 
     /// Returns the modules that a manifest declares with its helper functions.
     static func parse(_ manifest: String) -> [Module] {
-        let call = #/\b(pure|effectful|program|library|plugin)\(\s*"([^"]+)"(?:,\s*\[([^\]]*)\])?/#
+        let call = #/\b(pure|effectful|program|library|plugin|buildTool)\(\s*"([^"]+)"(?:,\s*\[([^\]]*)\])?/#
         return manifest.matches(of: call).map { match in
             let (_, function, path, list) = match.output
             let kind: Kind =
                 switch function {
                 case "pure": .pure
-                case "library", "plugin": .foreign
+                case "library", "plugin", "buildTool": .foreign
                 default: .effectful
                 }
-            let names = (list ?? "").matches(of: #/\w+/#).map { String($0.output) }
+            let names = (list ?? "").matches(of: #/[\w-]+/#).map { String($0.output) }
             return Module(String(path), kind, names)
         }
     }

@@ -9,7 +9,7 @@ struct OperatorTextTests {
     {
         let pattern = try NSRegularExpression(pattern: pattern)
         var found: Set<String> = []
-        for file in ModuleTable.modules.flatMap({ SourceTree.swiftFiles(under: $0.path) })
+        for file in ModuleTable.modules.flatMap({ SourceTree.sourceFiles(under: $0.path) })
         where isIncluded(file) {
             let source = try SourceTree.read(file)
             for match in pattern.matches(
@@ -42,10 +42,10 @@ struct OperatorTextTests {
 
     @Test("Every declared metric is used")
     func metricsAreFed() throws {
-        let definitions = SourceTree.swiftFiles(under: "System/Observability")
+        let definitions = SourceTree.sourceFiles(under: "System/Observability")
         let named = try SourceTree.words(#"static let (\w+) = MetricName"#, in: definitions)
         #expect(named.count > 10)
-        let files = ModuleTable.modules.flatMap { SourceTree.swiftFiles(under: $0.path) }
+        let files = ModuleTable.modules.flatMap { SourceTree.sourceFiles(under: $0.path) }
         let fed = try SourceTree.words(
             #"\b(?:counter|gauge|histogram|family)\(\s*\.(\w+)"#,
             in: files
@@ -60,7 +60,7 @@ struct OperatorTextTests {
                 + "\\(\\s*\"[^\"]*\\\\\\("
         )
         for module in ModuleTable.modules {
-            for file in SourceTree.swiftFiles(under: module.path) {
+            for file in SourceTree.sourceFiles(under: module.path) {
                 let source = try SourceTree.read(file)
                 let whole = NSRange(source.startIndex..., in: source)
                 #expect(

@@ -10,7 +10,7 @@ struct PlantedBugTests {
     private static let list = "Core/Primitives/PlantedBug.swift"
 
     private func sources() throws -> [(file: String, text: String)] {
-        try ModuleTable.modules.flatMap { SourceTree.swiftFiles(under: $0.path) }
+        try ModuleTable.modules.flatMap { SourceTree.sourceFiles(under: $0.path) }
             .map { ($0, try SourceTree.read($0)) }
     }
 

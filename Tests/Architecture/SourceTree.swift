@@ -26,9 +26,9 @@ enum SourceTree {
         return result
     }
 
-    /// Returns the sorted paths of the Swift files in a directory, relative to `Sources`.
-    static func swiftFiles(under directory: String) -> [String] {
-        entries(under: directory).filter { $0.hasSuffix(".swift") }
+    /// Returns the sorted paths of the Swift files and schemas in a directory, relative to `Sources`.
+    static func sourceFiles(under directory: String) -> [String] {
+        entries(under: directory).filter { $0.hasSuffix(".swift") || $0.hasSuffix(".schema") }
     }
 
     /// Returns the sorted paths of the text files in a directory, relative to `Sources`.
@@ -42,9 +42,9 @@ enum SourceTree {
         return walk.compactMap { $0 as? String }.sorted().map { "\(directory)/\($0)" }
     }
 
-    /// Returns the sorted paths of the Swift files in a directory that contain `text`.
+    /// Returns the sorted paths of the source files in a directory that contain `text`.
     static func files(under directory: String, containing text: String) throws -> [String] {
-        try swiftFiles(under: directory).filter { try read($0).containsBytes(of: text) }
+        try sourceFiles(under: directory).filter { try read($0).containsBytes(of: text) }
     }
 
     /// Returns the text of the pattern's first capture group for every match in the files.

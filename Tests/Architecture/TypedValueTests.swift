@@ -44,7 +44,7 @@ struct TypedValueTests {
         let rule = try NSRegularExpression(pattern: pattern)
         #expect(Self.violates(badExample, rule))
         for module in Self.modules {
-            let files = SourceTree.swiftFiles(under: module)
+            let files = SourceTree.sourceFiles(under: module)
             #expect(!files.isEmpty, "\(module) does not exist")
             for file in files {
                 for line in try SourceTree.read(file).lines where Self.violates(line, rule) {
@@ -62,7 +62,7 @@ struct TypedValueTests {
         )
         #expect(Self.violates("case remote(userID: String)", rule))
         for module in try SourceTree.modules() where !module.hasSuffix("/AdminProtocol") {
-            for file in SourceTree.swiftFiles(under: module) {
+            for file in SourceTree.sourceFiles(under: module) {
                 for line in try SourceTree.read(file).lines where Self.violates(line, rule) {
                     Issue.record("\(file): use UserID, RoomID, EventID or DeviceID in `\(line)`")
                 }

@@ -1,40 +1,13 @@
 import Encryption
 package import Primitives
 
-/// One node's view of the media store, which it broadcasts every second while a store exists.
-package struct MediaStoreReport: PeerPayload {
-    package static var kind: UInt8 { 65 }
+extension MediaStoreReport {
     package var lane: PeerLane { .requests }
     /// A node reports only about itself.
     package func mayComeFrom(_ node: NodeID) -> Bool { true }
 
     /// The maximum length of each list.
     package static let filesMax = 1_000
-
-    /// The revision of the store's row to which the report refers.
-    package var revision: UInt64 = 0
-    package var cachedBytes: UInt64 = 0
-    /// The free disk space above the reserve.
-    package var freeBytes: UInt64 = 0
-    /// The number of files that the node has yet to move back, once a removal has counted them.
-    package var filesToMoveBack: UInt64?
-    /// The reason why the node cannot reach the store, or an empty string.
-    package var outage = ""
-    /// The reason why the node cannot move files, or an empty string.
-    package var failure = ""
-    /// The objects that the offloader should verify.
-    package var suspects: [StoredBlob] = []
-
-    // Only the node that runs the offloader sets the remaining fields.
-
-    package var waitsForBackup = false
-    package var damagedCount: UInt64 = 0
-    /// The number of objects that this process has repaired.
-    package var repairedCount: UInt64 = 0
-    /// Some of the missing or corrupt objects. No node evicts its copies of them.
-    package var damaged: [StoredBlob] = []
-
-    package init() {}
 
     package func encode(into writer: inout ByteWriter) {
         for number in [revision, cachedBytes, freeBytes, damagedCount, repairedCount] {

@@ -9,5 +9,4 @@ extension AlertFormat {
     package init(from reader: inout ByteReader) throws(DecodeError) {
         try self.init(from: &reader, version: Self.version)
     }
-
 }

@@ -1,20 +1,13 @@
 package import Homeserver
 package import Primitives
 
-/// The problems that a node has found in itself. A node that has started sends them to all peers
-/// every second, because any peer can become the notifying node.
-package struct LocalAlerts: PeerPayload {
-    package static var kind: UInt8 { 50 }
+extension LocalAlerts {
     package var lane: PeerLane { .requests }
     /// The message is stored under the ID of the node that sent it.
     package func mayComeFrom(_ node: NodeID) -> Bool { true }
 
-    private static let kindsMax = 64
+    static let kindsMax = 64
     private static let probePrefix = "probe/"
-
-    /// The evidence by the name of the kind, or by `probePrefix` and the name of a resource. A
-    /// receiver ignores the names that it does not know.
-    private var evidence: [ByteString: String] = [:]
 
     /// Creates the message from the evidence of each problem that exists.
     ///
@@ -43,10 +36,7 @@ package struct LocalAlerts: PeerPayload {
         evidence[ByteString(Self.probePrefix + name)] != nil
     }
 
-    package func encode(into writer: inout ByteWriter) { writer.texts(evidence) }
-
-    package init(from reader: inout ByteReader) throws(DecodeError) {
-        evidence = try reader.texts(limit: Self.kindsMax)
+    func check() throws(DecodeError) {
         guard evidence.values.allSatisfy({ $0.utf8.count <= AlertRecord.evidenceBytesMax }) else {
             throw .invalid("a text of an alert is too long")
         }

@@ -1,36 +1,11 @@
 package import Primitives
 
-/// The requests that one node has served in one bucket of the usage history. The counts are totals,
-/// so a lost or repeated report does no harm.
-package struct NodeUsage: Hashable, Sendable {
+extension NodeUsage {
     /// The number of registers in `userSketch`.
     package static let registerCount = 512
-    private static let latencyCountsMax = 64
+    static let latencyCountsMax = 64
 
-    package var bucket: UInt32
-    package var messages: UInt32 = 0
-    /// The number of requests in each range of the request duration histogram.
-    package var latencyCounts: [UInt32] = []
-    /// The HyperLogLog registers of the active users, or empty if there are none.
-    package var userSketch: [UInt8] = []
-
-    package init(bucket: UInt32) { self.bucket = bucket }
-
-    package func encode(into writer: inout ByteWriter) {
-        writer.u32(bucket)
-        writer.u32(messages)
-        writer.varint(latencyCounts.count)
-        for count in latencyCounts { writer.u32(count) }
-        writer.blob(userSketch)
-    }
-
-    package init(from reader: inout ByteReader) throws(DecodeError) {
-        bucket = try reader.u32()
-        messages = try reader.u32()
-        for _ in 0..<(try reader.count(limit: Self.latencyCountsMax)) {
-            latencyCounts.append(try reader.u32())
-        }
-        userSketch = Array(try reader.blob())
+    func check() throws(DecodeError) {
         guard userSketch.isEmpty || userSketch.count == Self.registerCount else {
             throw .invalid("the sketch of active users has the wrong size")
         }
@@ -40,7 +15,6 @@ package struct NodeUsage: Hashable, Sendable {
 /// The usage of the whole cluster in the last 24 hours, in a ring of five-minute buckets. A node
 /// sends it to each peer that connects, which fills the gap of the peer's downtime.
 package struct UsageHistory: PeerPayload {
-    package static var kind: UInt8 { 30 }
     package var lane: PeerLane { .requests }
     /// Every node records the usage of the whole cluster.
     package func mayComeFrom(_ node: NodeID) -> Bool { true }

@@ -96,6 +96,15 @@ package struct ByteReader: Sendable {
         return items
     }
 
+    /// Reads a list of keys and values. The last value of a repeated key wins.
+    @inlinable
+    package mutating func dictionary<Key, Value>(
+        limit: Int,
+        _ item: (inout ByteReader) throws(DecodeError) -> (Key, Value)
+    ) throws(DecodeError) -> [Key: Value] {
+        Dictionary(try list(limit: limit, item)) { $1 }
+    }
+
     package mutating func raw(_ count: Int) throws(DecodeError) -> ArraySlice<UInt8> {
         let start = try take(count)
         return bytes[start..<start + count]

@@ -8,11 +8,9 @@ import Encryption
 import GatewayCore
 import KeyFiles
 import MatrixModel
-import MessageLog
 import MultiRaft
 package import NodeStorage
 import Observability
-import Primitives
 import RocksKeyValue
 
 /// The implementations of the admin commands that need a fully started node.
@@ -71,17 +69,11 @@ package struct AdminCommands: Sendable {
 
     // MARK: Helpers
 
-    /// Runs a read of local data and converts its error to an `AdminFailure`.
-    func reading<Value>(_ body: () throws -> Value) throws(AdminFailure) -> Value {
-        do { return try body() } catch let error as AdminFailure { throw error } catch {
-            guard let keyError = error as? KeyError else {
-                throw AdminFailure(.diskCorrupt, "\(error)")
-            }
-            throw AdminFailure(
-                keyError.code,
-                keyError.fullMessage
-            )
-        }
+    /// Blocks until an asynchronous gateway operation finishes.
+    func waiting<Value: Sendable>(
+        _ body: @escaping @Sendable () async throws -> Value
+    ) throws -> Value {
+        try gateway.waiting(body)
     }
 
     /// The tools that verify and inspect the log. The watermark, the state store and the log are
@@ -102,13 +94,13 @@ package struct AdminCommands: Sendable {
     // MARK: Status
 
     /// Returns the status of the node and its backups. A backup error does not fail the command.
-    func status() throws(AdminFailure) -> StatusResponse {
-        var status = try reading { try nodeStatus.value() }
+    func status() throws -> StatusResponse {
+        var status = try nodeStatus.value()
         if gateway.importGate.isImporting {
             status.problems = (status.problems ?? []) + ["import_incomplete"]
         }
         do { status.backup = .init(status: try backupStatus()) } catch {
-            status.backup = .init(error: error.message)
+            status.backup = .init(error: failure(for: error).message)
         }
         if let store = try? mediaStoreStatus(), store.state != .absent { status.mediaStore = store }
         return status
@@ -116,27 +108,25 @@ package struct AdminCommands: Sendable {
 
     // MARK: Keys and state
 
-    func keysStatus() throws(AdminFailure) -> KeysStatusResponse {
-        var status = try reading { try rotation.status(erasure: keyRings.erasure()) }
+    func keysStatus() throws -> KeysStatusResponse {
+        var status = try rotation.status(erasure: keyRings.erasure())
         let generations = node.serverKeyGenerations
         status.serverKeyGeneration = generations.last.map { Int64($0.number) }
         status.compromisedGenerations = Int64(generations.compromised.count)
         return status
     }
 
-    func rotate() throws(AdminFailure) -> KeyRotationResponse {
-        try reading {
-            KeyRotationResponse(
-                epoch: Int64(try rotation.rotate()),
-                wrapEpoch: Int64(node.keys.ring.currentWrapKey.epoch.number)
-            )
-        }
+    func rotate() throws -> KeyRotationResponse {
+        KeyRotationResponse(
+            epoch: Int64(try rotation.rotate()),
+            wrapEpoch: Int64(node.keys.ring.currentWrapKey.epoch.number)
+        )
     }
 
     func shredRoom(
         _ request: RoomRequest,
         _ progress: (JSONValue) -> Void
-    ) throws(AdminFailure) -> ShredRoomResponse {
+    ) throws -> ShredRoomResponse {
         let room = try request.room()
         let tracked = try trackingErasure(progress) { [gateway] in
             try await RoomAdministration(gateway).shred(room)
@@ -152,15 +142,15 @@ package struct AdminCommands: Sendable {
         return response
     }
 
-    func rebuild(_ progress: (JSONValue) -> Void) throws(AdminFailure) -> RebuildResponse {
-        try reading { try RebuildCheck(files).run(configuration, progress) }
+    func rebuild(_ progress: (JSONValue) -> Void) throws -> RebuildResponse {
+        try RebuildCheck(files).run(configuration, progress)
     }
 }
 
 extension RoomRequest {
     /// Returns the argument `room_id`, in which the dispatcher has resolved any existing alias.
     /// A malformed ID has the same error code as an unknown room.
-    func room() throws(AdminFailure) -> RoomID {
+    func room() throws -> RoomID {
         guard let room = RoomID(roomID) else {
             throw AdminFailure(
                 code: "M_NOT_FOUND",

@@ -1,6 +1,5 @@
 import Accounts
 package import AdminProtocol
-import AuditLog
 package import BackupService
 package import ClusterService
 package import Configuration
@@ -55,9 +54,19 @@ package struct AdminDispatcher: Sendable {
         _ received: AdminRequest,
         _ progress: (JSONValue) -> Void
     ) throws(AdminFailure) -> JSONValue {
+        do { return try run(received, progress) } catch { throw failure(for: error) }
+    }
+
+    private func failure(for error: any Error) -> AdminFailure {
+        commands.withLock { $0 }?.failure(for: error) ?? error as? AdminFailure
+            ?? AdminFailure(.adminUnknown, "\(error)")
+    }
+
+    private func run(_ received: AdminRequest, _ progress: (JSONValue) -> Void) throws -> JSONValue
+    {
         var (request, call) = CommandHandlers.shared.bind(received)
         guard let caller = request.caller else {
-            throw .denied("The request is not authenticated.")
+            throw AdminFailure.denied("The request is not authenticated.")
         }
         let rule = try CommandRule.matching(request)
         // Read this once. A command that is not audited because the node is starting must not then
@@ -75,7 +84,7 @@ package struct AdminDispatcher: Sendable {
         if [.write, .atomicWrite].contains(rule.audit),
             ready?.gateway.importGate.isImporting == true
         {
-            throw .importIncomplete
+            throw AdminFailure.importIncomplete
         }
         try ready?.observe(request, rule)
         // An alias can move, so the audit entry, the approval and the handler all get the room ID.
@@ -90,7 +99,7 @@ package struct AdminDispatcher: Sendable {
             } else {
                 .audit
             }
-        func work() throws(AdminFailure) -> JSONValue {
+        func work() throws -> JSONValue {
             try withoutActuallyEscaping(progress) { progress in
                 let context = CommandContext(
                     dispatcher: self,
@@ -101,10 +110,8 @@ package struct AdminDispatcher: Sendable {
                     passedFile: request.passedFile,
                     progress: progress
                 )
-                return Result { try call(context) }.mapError {
-                    $0 as? AdminFailure ?? AdminFailure(.adminUnknown, "\($0)")
-                }
-            }.get()
+                return try call(context)
+            }
         }
         guard rule.audit != .unaudited else { return try work() }
         var auditEvent = auditEvent(of: request, as: permit.role)
@@ -130,7 +137,6 @@ package struct AdminDispatcher: Sendable {
             if isRequest { auditEvent.action = "approval.request" }
             let isAtomic = isRequest || rule.audit == .atomicWrite
             value = try ready.audited(auditEvent, isAtomic: isAtomic, in: auditPartition) {
-                () throws(AdminFailure) in
                 if isRequest {
                     return JSONValue(encoding: try ready.requestApproval(request, rule, command))
                 }
@@ -157,13 +163,14 @@ package struct AdminDispatcher: Sendable {
     ) throws(AdminFailure) -> CommandAuthorization {
         guard let remoteUser = request.remoteUser else {
             let decision = Access.decide(.localSocket, rule.action)
-            guard decision.outcome == .yes else { throw .denied(decision.reason) }
+            guard decision.outcome == .yes else { throw AdminFailure.denied(decision.reason) }
             return CommandAuthorization(role: .owner, needsApproval: false)
         }
         guard let ready else { throw notReady }
-        do throws(AdminFailure) {
+        do {
             return try ready.authorize(request, rule)
         } catch {
+            let error = failure(for: error)
             if error.isDenial {
                 ready.recordRefusal(
                     of: auditEvent(of: request, as: ready.gateway.role(of: remoteUser))

@@ -42,7 +42,6 @@ package struct OfflineCommand {
             try NodeFiles.claim(configuration, mode)
             files = try NodeFiles(
                 configuration,
-                mode,
                 for: .readOnly,
                 infoLog: { _, _ in },
                 backgroundError: { _ in }

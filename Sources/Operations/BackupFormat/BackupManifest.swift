@@ -52,20 +52,6 @@ package struct BackupManifest: Hashable, Sendable {
     package var recipient: KeyFingerprint
     package var writtenAt: WallTime
 
-    /// Uploaded files that the log entries refer to but that are not yet in the target.
-    package struct Files: Hashable, Sendable {
-        package var waiting: UInt64 = 0
-        /// The time since which the oldest of these files has been waiting.
-        package var since = WallTime.zero
-
-        package init() {}
-
-        package init(waiting: Int, since: WallTime) {
-            self.waiting = UInt64(waiting)
-            self.since = since
-        }
-    }
-
     /// A summary of the writer's data. A node must have this data to continue the backup.
     package struct WriterSummary: Hashable, Sendable {
         /// The number of keys in the key chain, including destroyed keys.
@@ -195,5 +181,12 @@ package struct BackupManifest: Hashable, Sendable {
         self.number = number
         self.recipient = recipient
         self.writtenAt = writtenAt
+    }
+}
+
+extension BackupManifest.Files {
+    package init(waiting: Int, since: WallTime) {
+        self.waiting = UInt64(waiting)
+        self.since = since
     }
 }

@@ -3,59 +3,7 @@ package import MessageLog
 package import Primitives
 package import RaftSnapshots
 
-/// The metadata of a snapshot, which is stored as its first item.
-package struct SnapshotManifest: Hashable, Sendable {
-    /// The feature level that a release needs to read the data. It is encoded first, so that a
-    /// reader can check it before it decodes the other fields.
-    package var level: FeatureLevel
-    package var serverName: String
-    package var partitions: UInt16
-    /// The mode of the data directory: normally encrypted, or a benchmark mode.
-    package var mode: String
-    package var cluster: ClusterID
-    package var timelineNumber: UInt64
-    /// The ID of the history. Logs of another history may have different entries at the same
-    /// indexes.
-    package var history: UInt64
-    /// The snapshot contains every partition's entries up to this timestamp, and none after it.
-    package var clock: HybridTimestamp
-    /// The highest node ID that was ever assigned.
-    package var lastNode: NodeID
-    /// The last index of the key partition's log, which the snapshot does not contain.
-    package var keyLogEnd: LogIndex
-    /// The first unused key ID.
-    package var nextKeyID: UInt64
-    /// The newest epoch under which keys were wrapped.
-    package var wrapEpoch: UInt32
-
-    package init(
-        level: FeatureLevel = .lowest,
-        serverName: String,
-        partitions: UInt16,
-        mode: String,
-        cluster: ClusterID,
-        timelineNumber: UInt64,
-        history: UInt64,
-        clock: HybridTimestamp,
-        lastNode: NodeID,
-        keyLogEnd: LogIndex,
-        nextKeyID: UInt64,
-        wrapEpoch: UInt32
-    ) {
-        self.level = level
-        self.serverName = serverName
-        self.partitions = partitions
-        self.mode = mode
-        self.cluster = cluster
-        self.timelineNumber = timelineNumber
-        self.history = history
-        self.clock = clock
-        self.lastNode = lastNode
-        self.keyLogEnd = keyLogEnd
-        self.nextKeyID = nextKeyID
-        self.wrapEpoch = wrapEpoch
-    }
-
+extension SnapshotManifest {
     func encode(into writer: inout ByteWriter) {
         writer.u8(level.raw)
         writer.string(serverName)

@@ -41,27 +41,24 @@ struct Warbler: ParsableCommand {
             `warbler doctor` has its own exit statuses, for monitoring systems.
             """,
         version: BuildInfo.versionLine(of: "warbler"),
-        subcommands: [
-            SetupCommand.self, DemoCommand.self, LoginCommand.self, LogoutCommand.self,
-            UserCommands.self, RoomCommands.self, ReportCommands.self, MediaCommands.self,
-            GroupCommands.self, LDAPCommands.self, AuditCommands.self, StatusCommand.self,
-            HealthCommand.self,
-            DoctorCommand.self,
-            ClusterCommands.self, RetentionCommands.self, HoldCommands.self,
-            AlertCommands.self, EmailCommands.self, PolicyCommands.self,
-            InvitationCommands.self, RoleCommands.self, AccessCommands.self, ApprovalCommands.self,
-            DetectionCommands.self,
-            ServiceTokenCommands.self,
-            WebhookCommands.self,
-            AssistantCommands.self, AppServiceCommands.self,
-            IntegrationCommands.self, AgentCommands.self,
-            BackupCommands.self, SnapshotCommands.self, ImportCommands.self, ExportCommand.self,
-            KeysCommands.self,
-            LogCommands.self, RebuildCommand.self, MigrateCommand.self, ExplainCommand.self,
-            ConfigCommands.self,
-            GuideCommand.self,
-        ]
+        subcommands: ordered
+            + declaredCommandGroups.filter { group in !ordered.contains { $0 == group } }
     )
+
+    /// The order of the commands in the help. A group that a schema declares need not be listed.
+    private static let ordered: [any ParsableCommand.Type] = [
+        SetupCommand.self, DemoCommand.self, LoginCommand.self, LogoutCommand.self,
+        UserCommands.self, RoomCommands.self, ReportCommands.self, MediaCommands.self,
+        GroupCommands.self, LDAPCommands.self, AuditCommands.self, StatusCommand.self,
+        HealthCommand.self, DoctorCommand.self, ClusterCommands.self, RetentionCommands.self,
+        HoldCommands.self, AlertCommands.self, EmailCommands.self, PolicyCommands.self,
+        InvitationCommands.self, RoleCommands.self, AccessCommands.self, ApprovalCommands.self,
+        DetectionCommands.self, ServiceTokenCommands.self, WebhookCommands.self,
+        AssistantCommands.self, AppServiceCommands.self, IntegrationCommands.self,
+        AgentCommands.self, BackupCommands.self, SnapshotCommands.self, ImportCommands.self,
+        ExportCommand.self, KeysCommands.self, LogCommands.self, RebuildCommand.self,
+        MigrateCommand.self, ExplainCommand.self, ConfigCommands.self, GuideCommand.self,
+    ]
 }
 
 /// The documented exit statuses, with functions that print an error and return the matching status.

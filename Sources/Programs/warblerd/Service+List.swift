@@ -320,7 +320,7 @@ extension Service {
         )
         try made.localLocks.load()
         commands.withLock { $0 = made }
-        try made.replaceLostServerKeys(logger)
+        do { try made.replaceLostServerKeys(logger) } catch { throw made.failure(for: error) }
         watchLocalConditions(core, frontend, directory)
         made.attach(to: alerts)
         return made

@@ -232,7 +232,6 @@ final class Service: Sendable {
         do {
             files = try NodeFiles(
                 configuration,
-                mode,
                 for: .serving,
                 infoLog: { level, line in
                     guard level == .error || level == .warning else { return }

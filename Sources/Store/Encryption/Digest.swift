@@ -1,5 +1,5 @@
 internal import CCipher
-internal import Primitives
+package import Primitives
 
 /// A SHA-256 digest stored inline, without a heap allocation.
 package struct Digest: Hashable, Sendable, CustomStringConvertible {
@@ -113,5 +113,13 @@ package struct DigestBuilder: ~Copyable {
         discard self
         precondition(done == 1, "SHA-256 failed in libcrypto")
         return Digest(out)
+    }
+}
+
+extension Digest {
+    package func encode(into writer: inout ByteWriter) { writer.raw(bytes) }
+
+    package init(from reader: inout ByteReader) throws(DecodeError) {
+        self.init(try reader.raw(Self.count))
     }
 }

@@ -18,7 +18,6 @@ package enum AuthenticatedFiles: UInt8, Sendable {
     /// All files except those of the databases, whose conversion is unfinished.
     case smallFiles = 1
     case all = 2
-
 }
 
 /// One key in a node's key ring.

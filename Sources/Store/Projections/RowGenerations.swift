@@ -1,23 +1,7 @@
 package import KeyValue
 package import Primitives
 
-/// The row that lists a partition's generations and their layouts. It is stored outside all
-/// generations and read once at startup.
-///
-/// A node continues with the generation that has its own layout, or starts a new one. The other
-/// generations are kept until that one is complete and durable. The previous release's generation
-/// is kept until the upgrade is finalized, so a rollback replays only the entries applied since.
-package struct RowGenerations: Row {
-    package private(set) var layouts: [Layout] = []
-
-    /// A generation and the layout of its rows.
-    package struct Layout: Hashable, Sendable {
-        package var generation: Generation
-        package var layout: RowLayout
-    }
-
-    package init() {}
-
+extension RowGenerations {
     package init(of partition: PartitionID, in store: some KeyValueReader) throws {
         self.init()
         guard let bytes = try store.get(Self.key(of: partition), in: .state) else { return }
@@ -61,25 +45,6 @@ package struct RowGenerations: Row {
     /// Removes a generation from the list, so that its number can be reused.
     package mutating func remove(_ generation: Generation) {
         layouts.removeAll { $0.generation == generation }
-    }
-
-    package func encode(into writer: inout ByteWriter) {
-        writer.varint(layouts.count)
-        for each in layouts {
-            writer.u8(each.generation.raw)
-            writer.u32(each.layout.raw)
-        }
-    }
-
-    package init(from reader: inout ByteReader) throws(DecodeError) {
-        for _ in 0..<(try reader.count(limit: Int(UInt8.max))) {
-            layouts.append(
-                Layout(
-                    generation: Generation(try reader.u8()),
-                    layout: RowLayout(try reader.u32())
-                )
-            )
-        }
     }
 }
 

@@ -69,8 +69,8 @@ def _table():
         for marks, commands in PERMISSIONS.values()
         for command in commands.split(", ")
     }
-    rules = (ROOT / "Sources/System/AdminProtocol/Definitions/CommandCatalogue.swift").read_text()
-    mismatched = {_request(command, {})[0] for command in table} ^ set(re.findall(r'>\(\s*"(\S+)"', rules))
+    rules = "".join(path.read_text() for path in (ROOT / "Sources/System/AdminProtocol").rglob("*.schema"))
+    mismatched = {_request(command, {})[0] for command in table} ^ set(re.findall(r"(?m)^admin ([\w.-]+)", rules))
     assert not mismatched, f"PERMISSIONS and the server list different commands: {mismatched}"
     return table
 

@@ -82,6 +82,8 @@ def _dotted_names():
     for path in (ROOT / "Sources").rglob("*.swift"):
         if "Configuration" not in path.parts:
             names |= set(re.findall(r'"([a-z]+\.[a-z_.-]+)"', path.read_text()))
+    for path in (ROOT / "Sources").rglob("*.schema"):
+        names |= set(re.findall(r"(?m)^admin ([a-z_.-]+)", path.read_text()))
     return names
 
 

@@ -12,7 +12,7 @@ MANUAL = ROOT / "Specs"
 FORMATS = MANUAL / "Formats"
 #: The command that writes each generated page. Each command has a test that compares the page with its output.
 GENERATED = {
-    **{reference.DIRECTORY / name: reference.COMMAND for name in reference.PAGES if name.endswith(".md")},
+    **{(reference.DIRECTORY / name).resolve(): reference.COMMAND for name in reference.PAGES if name.endswith(".md")},
     coverage.PAGE: coverage.COMMAND,
     MANUAL / "Design/Performance.md": "Tests/Benchmarks/write-page",
 }

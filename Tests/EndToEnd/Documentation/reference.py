@@ -415,6 +415,36 @@ def _runbook():
     return _page("Alert runbook", blocks)
 
 
+def _fields() -> str:
+    titles = {
+        "fact": "Facts", "command": "Commands", "peer": "Peer messages", "row": "Rows", "struct": "Types of fields",
+        "number": "Integers",
+    }  # fmt: skip
+    tables = output(binary("schema-compiler"), ROOT / "Sources")
+    introduction = (
+        "The fields are stored in this order, in the [notation](README.md#notation) of the formats. A `UInt64` or an "
+        "`Int` is a varint, a `[UInt8]` is a blob, and an identifier is a string. A `T?` is a bool, and then the value "
+        "if the bool is 1. A dictionary is a list of keys and values, sorted by key. An enum is its raw value, and a "
+        "type with alternatives begins with the number of one (u8). [Schemas](../Development/Schemas.md#formats) "
+        "explains the encodings after `as`."
+    )
+    text = re.sub(r"(?m)^# (\w+)$", lambda heading: f"\n## {titles[heading[1]]}\n", tables)
+    return _page("Fields", [_wrap(introduction), text.strip()])
+
+
+def _features() -> str:
+    """Lists the folders that contain a schema, or whose name occurs in several modules."""
+    folders = collections.defaultdict(list)
+    for folder in sorted({path.parent for path in (ROOT / "Sources").glob("*/*/*/**/*.s[wc]*")}):
+        folders[folder.name].append(folder)
+    rows = [
+        [name, _codes(path.relative_to(ROOT / "Sources").parent.as_posix().split("/", 1)[1] for path in paths)]
+        for name, paths in sorted(folders.items())
+        if len(paths) > 1 or any(paths[0].glob("*.schema"))
+    ]
+    return _page("Features and their folders", [_table(["Folder", "Modules that have it"], rows)])
+
+
 #: The function that renders each generated file, by its path from `DIRECTORY`.
 PAGES = {
     "CLI.md": _cli,
@@ -425,5 +455,7 @@ PAGES = {
     "Metrics.md": _metrics,
     "Permissions.md": _permissions,
     "Runbook.md": _runbook,
+    "../Development/Features.md": _features,
+    "../Formats/Fields.md": _fields,
     "../../Deploy/Monitoring/warbler-alerts.yml": _alert_rules,
 }

@@ -85,6 +85,9 @@ def test_documents_name_only_commands_and_settings_that_exist():
 
 def test_messages_name_only_commands_and_settings_that_exist():
     texts = [(path, text) for path in (ROOT / "Sources").rglob("*.swift") for text in _messages(path)]
+    for path in (ROOT / "Sources").rglob("*.schema"):
+        blocks = [re.sub(r"(?m)^ *> ?", "", block) for block in re.findall(r"(?m)(?:^ *>.*\n)+", path.read_text())]
+        texts += [(path, _unwrap_code_spans(re.sub(r"\\\n", "", text))) for text in [*blocks, *_messages(path)]]
     # A page interpolates its translatable texts, so `_messages` skips them. The catalogues contain all of them.
     texts += [(path, text) for path in (ROOT / "Sources").rglob("*.po") for text in _messages(path)]
     for path in (path for path in (ROOT / "Deploy").iterdir() if path.is_file()):

@@ -152,7 +152,7 @@ struct SingleSignOnTests: ProviderVisiting {
                 try await accounts.find("adam").userID
             )
             try await accounts.checkReset(of: "alice", by: sam)
-            let own = FactorChange.link(.init(provider: "company", subject: "own"), byUser: true)
+            let own = FactorChange.linkByUser(.init(provider: "company", subject: "own"))
             _ = try await server.gateway.perform(
                 .changeFactors(ChangeFactors(of: alice, [own])),
                 in: server.node.map.partition(of: alice)
@@ -178,7 +178,7 @@ struct SingleSignOnTests: ProviderVisiting {
             // An identity that the user adds does not keep the account open.
             try await browser.open([:], at: "account")
             let user = try await AccountAdministration(server.accounts).find("ada").userID
-            let own = FactorChange.link(.init(provider: "company", subject: "own"), byUser: true)
+            let own = FactorChange.linkByUser(.init(provider: "company", subject: "own"))
             _ = try await server.gateway.perform(
                 .changeFactors(ChangeFactors(of: user, [own])),
                 in: server.node.map.partition(of: user)

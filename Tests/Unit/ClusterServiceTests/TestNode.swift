@@ -101,7 +101,6 @@ final class TestNode: Sendable {
         }
         let files = try NodeFiles(
             configuration,
-            StoreMode(),
             for: .serving,
             infoLog: { _, _ in },
             backgroundError: { Issue.record($0) }

@@ -28,10 +28,8 @@ struct CommandCodecTests {
     /// The round trip of the golden bytes then fails for a case without a decoder.
     @Test("Every case of Command.Action has golden bytes")
     func cases() throws {
-        let declared = try payloadCases(in: "Sources/Core/Homeserver/Engine/Command.swift")
-        #expect(
-            declared.subtracting(["setTestMarker"]) == Set(GoldenCommand.all.map(\.description))
-        )
+        let golden = GoldenCommand.all.map { "\(type(of: $0.action.payload))" }
+        #expect(try declaredTypes("command").subtracting(["SetTestMarker"]) == Set(golden))
     }
 
     @Test("Every decodable command kind has golden bytes")

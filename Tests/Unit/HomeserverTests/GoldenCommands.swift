@@ -350,10 +350,10 @@ struct GoldenCommand: Sendable, CustomStringConvertible {
                             .init(mac: [3], name: "bot", createdAt: time, expiresAt: 0)
                         ),
                         .removeAppPassword([3]), .useAppPassword([3], device: "DEV"),
-                        .link(ExternalIdentity(provider: "idp", subject: "s"), byUser: false),
+                        .link(ExternalIdentity(provider: "idp", subject: "s")),
                         .unlink(ExternalIdentity(provider: "idp", subject: "s")),
                         .approve(ExpiringName([4], until: time)),
-                        .link(ExternalIdentity(provider: "idp", subject: "s"), byUser: true),
+                        .linkByUser(ExternalIdentity(provider: "idp", subject: "s")),
                         .setIdentityStatus(
                             IdentityStatus(
                                 of: ExternalIdentity(provider: "idp", subject: "s"),

@@ -24,8 +24,8 @@ struct GoldenFactTests {
     /// The round trip of the golden bytes then fails for a case without a decoder.
     @Test("Every case of Fact has golden bytes")
     func cases() throws {
-        let declared = try payloadCases(in: "Sources/Core/Homeserver/Engine/Fact.swift")
-        #expect(declared.subtracting(["testMarkerSet"]) == Set(GoldenFact.all.map(\.description)))
+        let golden = GoldenFact.all.map { "\(type(of: $0.fact.payload))" }
+        #expect(try declaredTypes("fact").subtracting(["TestMarkerSet"]) == Set(golden))
     }
 
     @Test("Every decodable fact kind has golden bytes")

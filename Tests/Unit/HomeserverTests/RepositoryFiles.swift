@@ -10,10 +10,15 @@ func repositoryLines(_ path: String) throws -> [String] {
     )
 }
 
-/// Returns the names of the enum cases with a payload that a source file declares.
-func payloadCases(in path: String) throws -> Set<String> {
-    let names = try repositoryLines(path).compactMap { line in
-        line.firstMatch(of: #/^ *(?:indirect )?case (\w+)\(/#).map { String($0.output.1) }
-    }
-    return Set(names)
+/// Returns the names of the facts or the commands that the schemas declare.
+func declaredTypes(_ keyword: String) throws -> Set<String> {
+    let module = "Sources/Core/Homeserver/"
+    let root = URL(filePath: #filePath + "/../../../../" + module).standardized.path
+    let lines = try FileManager.default.subpathsOfDirectory(atPath: root)
+        .filter { $0.hasSuffix(".schema") }.flatMap { try repositoryLines(module + $0) }
+    return Set(
+        lines.filter { $0.hasPrefix(keyword + " ") }.map {
+            String($0.split(separator: " ")[2].prefix { $0.isLetter || $0.isNumber })
+        }
+    )
 }

@@ -337,8 +337,13 @@ struct RetentionTests {
             for command in try plan(Self.short, at: time.adding(milliseconds: 2), leader) {
                 _ = try leader.run(.expireEvents(command))
             }
-            #expect(try stored(eventID, leader) == nil)
+            // The root of a thread stays as a redacted event until its last reply expires.
+            #expect(
+                try stored(eventID, leader)?.redactedBy == (eventID == events[0] ? eventID : nil)
+            )
+            #expect(try eventID == events[0] || stored(eventID, leader) == nil)
         }
+        #expect(try stored(events[0], leader) == nil)
         for table in [
             Table.relation, .relationBy, .relationSummary, .threadOrder, .relationTargets,
         ] {

@@ -13,7 +13,7 @@ struct SourceTexts {
         let sources = URL(fileURLWithPath: #filePath).deletingLastPathComponent()
             .appendingPathComponent("../../../Sources").standardized
         let paths = try FileManager.default.subpathsOfDirectory(atPath: sources.path)
-            .filter { $0.hasSuffix(".swift") }
+            .filter { $0.hasSuffix(".swift") || $0.hasSuffix(".schema") }
         var texts = SourceTexts()
         let modules = Dictionary(grouping: paths) { Array($0.split(separator: "/").prefix(2)) }
         for (module, paths) in modules {
@@ -28,7 +28,7 @@ struct SourceTexts {
         return texts
     }
 
-    /// Adds the texts of one Swift file.
+    /// Adds the texts of one Swift file or schema.
     mutating func add(_ source: [UInt8]) {
         let code = Array(
             source.split(separator: UInt8(ascii: "\n"))

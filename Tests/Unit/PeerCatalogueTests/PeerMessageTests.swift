@@ -428,11 +428,9 @@ struct PeerMessageTests {
         let sources = URL(filePath: #filePath + "/../../../../Sources").standardized.path
         var declared: Set<String> = []
         for path in try FileManager.default.subpathsOfDirectory(atPath: sources)
-        where path.hasSuffix(".swift") {
+        where path.hasSuffix(".schema") {
             let text = try String(contentsOfFile: sources + "/" + path, encoding: .utf8)
-            guard text.contains("PeerPayload") else { continue }
-            let conformance = /(?:struct|enum|extension) (\w+): (?:\w+, )*PeerPayload\b/
-            declared.formUnion(text.matches(of: conformance).map { String($0.1) })
+            declared.formUnion(text.matches(of: /(?m)^peer \d+ (\w+)/).map { String($0.1) })
         }
         #expect(declared == Set(Self.types.keys))
     }

@@ -2,12 +2,10 @@ package import Homeserver
 package import MatrixModel
 import MatrixRules
 import Primitives
-import Projections
 import Sync
 
 /// The properties of a room that determine how administrators can manage it.
 extension RoomView {
-
     /// Whether the room's key was destroyed.
     package var isErased: Bool {
         if case .destroyed = view.decryptor.key(keyID) { true } else { false }

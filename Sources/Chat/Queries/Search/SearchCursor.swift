@@ -1,34 +1,11 @@
-import MatrixModel
 import Primitives
 
-/// A point in the total order of the events of all rooms. Searches go from high to low.
-///
-/// The time of an event's point is the lowest timeline time of that event and of the room's later
-/// events. Points therefore follow a room's timeline even among events from the first release.
-struct SearchPoint: Comparable, Sendable {
-    var time: WallTime
-    var partition: PartitionID
-    var position: StreamPosition
-
+extension SearchPoint {
     /// The point below all events.
     static let zero = SearchPoint(time: .zero, partition: PartitionID(0), position: .zero)
 
     static func < (a: SearchPoint, b: SearchPoint) -> Bool {
         (a.time, a.partition, a.position) < (b.time, b.partition, b.position)
-    }
-
-    func encode(into writer: inout ByteWriter) {
-        writer.u64(time.milliseconds)
-        writer.u16(partition.raw)
-        writer.u64(position.raw)
-    }
-}
-
-extension SearchPoint {
-    init(from reader: inout ByteReader) throws(DecodeError) {
-        time = WallTime(milliseconds: try reader.u64())
-        partition = PartitionID(try reader.u16())
-        position = StreamPosition(try reader.u64())
     }
 }
 

@@ -2,19 +2,7 @@ import Homeserver
 import MatrixModel
 package import Primitives
 
-/// The outcome of a forwarded command, returned to the gateway that forwarded it. See
-/// `Specs/Formats/Commands.md`.
-package struct ForwardedOutcome: Versioned {
-    /// A timestamp at or after that of the command's log entry. The gateway advances its clock past
-    /// it before responding.
-    package var clock: HybridTimestamp
-    package var outcome: CommandOutcome
-
-    package init(clock: HybridTimestamp, outcome: CommandOutcome) {
-        self.clock = clock
-        self.outcome = outcome
-    }
-
+extension ForwardedOutcome {
     private enum Kind {
         static let completed: UInt8 = 1
         static let rejected: UInt8 = 2

@@ -82,7 +82,7 @@ extension ReplicaScheduler {
                 peerTracker.isImpaired(member.id.node) ? 1 : 0,
                 member.id == peerTracker.lastSuccessors[partition] ? 1 : 0,
                 isUpToDate ? 0 : 1,
-                (peerTracker.spaces[member.id.node] ?? .critical).rawValue,
+                Int((peerTracker.spaces[member.id.node] ?? .critical).rawValue),
                 unreached(by: member.id.node).count,
                 isLocal ? 0 : 1,
                 leaderships[member.id.node] ?? 0,

@@ -4,7 +4,7 @@ package import Primitives
 /// The peer message kinds for key ring synchronisation and key destruction. This file also
 /// identifies the messages that contain keys.
 extension KeyRingSyncMessage: PeerPayload {
-    package static var kind: UInt8 { 24 }
+
     package var lane: PeerLane { .requests }
     /// A buffer that grows would leave a copy of the keys in freed memory.
     package var reservedBytes: Int { bytesMax }
@@ -12,7 +12,7 @@ extension KeyRingSyncMessage: PeerPayload {
 }
 
 extension KeyDestructionRequest: PeerPayload {
-    package static var kind: UInt8 { 25 }
+
     package var lane: PeerLane { .requests }
     package func mayComeFrom(_ node: NodeID) -> Bool { from.node == node }
 }

@@ -1,5 +1,4 @@
 import Encryption
-import Homeserver
 package import Primitives
 import Raft
 
@@ -65,7 +64,6 @@ extension PeerMessage {
 
 /// A Raft message with the partition to which it belongs. The Raft message has its own version.
 struct RaftEnvelope: PeerPayload {
-    static var kind: UInt8 { 1 }
     /// The levels of the facts in the entries were checked when the facts were proposed.
     var lane: PeerLane {
         switch message.kind {

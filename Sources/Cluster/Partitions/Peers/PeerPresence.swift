@@ -1,15 +1,7 @@
 package import MatrixModel
 package import Primitives
 
-/// A message with a node's view of user presence.
-///
-/// Presence is held only in memory and is delivered on a best-effort basis. A receiver detects a
-/// missed message by its number and requests the full state. A node that stops sending is
-/// considered to have no users.
-///
-/// Times are elapsed milliseconds, because the clocks of two nodes never agree.
-package struct PeerPresence: PeerPayload {
-    package static var kind: UInt8 { 7 }
+extension PeerPresence {
     package var lane: PeerLane { .requests }
     package var reservedBytes: Int { 32 + 64 * users.count }
     package func mayComeFrom(_ node: NodeID) -> Bool { from == node }
@@ -26,27 +18,6 @@ package struct PeerPresence: PeerPayload {
         /// 1.
         case some = 2
         case last = 3
-    }
-
-    /// The presence of one user.
-    package struct User: Hashable, Sendable {
-        package var userID: UserID
-        /// The presence according to the user's devices on the sending node.
-        package var presence: Presence
-        /// The presence that the receiver had reported before it lost its state.
-        package var recalled = Presence.offline
-        /// The time since the user's last activity, or `nil` if unknown.
-        package var activeAgo: UInt64?
-        package var status: Status?
-        package var published: Published?
-        /// The device that has just set its presence on the sending node. Messages contain it only
-        /// without `published`.
-        package var setBy: DeviceID?
-
-        package init(_ userID: UserID, _ presence: Presence) {
-            self.userID = userID
-            self.presence = presence
-        }
     }
 
     /// A user's status message and its age. The newest one takes precedence.
@@ -68,54 +39,6 @@ package struct PeerPresence: PeerPayload {
             self.ago = ago
         }
     }
-
-    package var from: NodeID
-    /// An ID that the sender chooses at boot. A new ID invalidates its earlier messages.
-    package var bootID: UInt32
-    package var part: Part
-    package var number: UInt64
-    /// The age of the sender's oldest knowledge.
-    package var knownFor: UInt64
-    /// The nodes from which the sender requests the full state.
-    package var wants: [NodeID] = []
-    package var users: [User] = []
-
-    package init(from: NodeID, bootID: UInt32, _ part: Part, number: UInt64, knownFor: UInt64) {
-        self.from = from
-        self.bootID = bootID
-        self.part = part
-        self.number = number
-        self.knownFor = knownFor
-    }
-
-    package func encode(into writer: inout ByteWriter) {
-        writer.u32(from.raw)
-        writer.u32(bootID)
-        writer.u8(part.rawValue)
-        writer.varint(number)
-        writer.varint(knownFor)
-        writer.varint(wants.count)
-        for node in wants { writer.u32(node.raw) }
-        writer.varint(users.count)
-        for user in users { user.encode(into: &writer) }
-    }
-
-    package init(from reader: inout ByteReader) throws(DecodeError) {
-        from = NodeID(try reader.u32())
-        bootID = try reader.u32()
-        guard let part = Part(rawValue: try reader.u8()) else {
-            throw .invalid("unknown presence message type")
-        }
-        self.part = part
-        number = try reader.varint()
-        knownFor = try reader.varint()
-        wants = try reader.list(limit: Self.nodesMax) { reader throws(DecodeError) in
-            NodeID(try reader.u32())
-        }
-        users = try reader.list(limit: Self.usersMax) { reader throws(DecodeError) in
-            try User(from: &reader)
-        }
-    }
 }
 
 extension PeerPresence.User {
@@ -125,7 +48,7 @@ extension PeerPresence.User {
     /// Without `hasPublished`, the bits of the published presence are free.
     private static let hasSetBy: UInt8 = 1 << 4
 
-    fileprivate func encode(into writer: inout ByteWriter) {
+    func encode(into writer: inout ByteWriter) {
         writer.string(userID)
         var flags = presence.rawValue | recalled.rawValue << 2
         if status != nil { flags |= Self.hasStatus }
@@ -144,7 +67,7 @@ extension PeerPresence.User {
         }
     }
 
-    fileprivate init(from reader: inout ByteReader) throws(DecodeError) {
+    init(from reader: inout ByteReader) throws(DecodeError) {
         userID = try reader.string()
         let flags = try reader.u8()
         func presence(_ bits: UInt8) throws(DecodeError) -> Presence {

@@ -1,32 +1,7 @@
-package import MatrixModel
 package import Primitives
 
-/// A fact that creates an account. The credentials are encrypted with the user key.
-package struct AccountCreated: FactPayload {
-    package static var kind: UInt8 { 30 }
+extension AccountCreated {
     package var restoreRule: RestoreRule { .undoAccount(self) }
-    package var userID: UserID
-    package var keyID: UInt64
-    package var createdAt: WallTime
-    package var isAdministrator: Bool
-    package var kind: AccountKind
-    package var encryptedCredentials: [UInt8]
-
-    package init(
-        userID: UserID,
-        keyID: UInt64,
-        createdAt: WallTime,
-        isAdministrator: Bool,
-        kind: AccountKind = .other,
-        encryptedCredentials: [UInt8]
-    ) {
-        self.userID = userID
-        self.keyID = keyID
-        self.createdAt = createdAt
-        self.isAdministrator = isAdministrator
-        self.kind = kind
-        self.encryptedCredentials = encryptedCredentials
-    }
 
     package func encode(into writer: inout ByteWriter) {
         writer.string(userID)
@@ -43,8 +18,6 @@ package struct AccountCreated: FactPayload {
         (isAdministrator, kind) = try reader.boolWithKind()
         encryptedCredentials = Array(try reader.blob())
     }
-
-    package var encryptedItems: [[UInt8]] { [encryptedCredentials] }
 
     /// The row of the new account.
     var row: AccountRow {

@@ -1,28 +1,5 @@
-package import MatrixModel
-package import Primitives
-
-/// A fact that deactivates an account, which prevents further logins. If `erased` is set, the user
-/// key is also being destroyed.
-package struct AccountDeactivated: FactPayload {
-    package static var kind: UInt8 { 32 }
+extension AccountDeactivated {
     package var restoreRule: RestoreRule { .sessions(.lockUnlessErased(self)) }
-    package var userID: UserID
-    package var erased: Bool
-
-    package init(userID: UserID, erased: Bool) {
-        self.userID = userID
-        self.erased = erased
-    }
-
-    package func encode(into writer: inout ByteWriter) {
-        writer.string(userID)
-        writer.bool(erased)
-    }
-
-    package init(from reader: inout ByteReader) throws(DecodeError) {
-        userID = try reader.string()
-        erased = try reader.bool()
-    }
 
     package func apply(
         into rows: inout Projector,

@@ -1,4 +1,4 @@
-package import MatrixModel
+import MatrixModel
 package import Primitives
 
 /// The relation of an account to the organisation. A greater value gives more access.
@@ -15,10 +15,11 @@ package enum AccountKind: Sendable, Hashable, Comparable {
 
     /// Whether the account belongs to a contractor or partner.
     package var isExternal: Bool { expiresAt != nil }
-
 }
 
 extension ByteWriter {
+    mutating func accountKind(_ kind: AccountKind) { u8(0, with: kind) }
+
     /// Writes a value below 64 with a kind in the top bits. They are zero for `other`.
     mutating func u8(_ value: UInt8, with kind: AccountKind) {
         switch kind {
@@ -32,6 +33,8 @@ extension ByteWriter {
 }
 
 extension ByteReader {
+    mutating func accountKind() throws(DecodeError) -> AccountKind { try u8WithKind(max: 0).kind }
+
     mutating func u8WithKind(max: UInt8) throws(DecodeError) -> (value: UInt8, kind: AccountKind) {
         let byte = try u8()
         let value = byte & 0x3F
@@ -46,24 +49,8 @@ extension ByteReader {
     }
 }
 
-/// A fact that changes the kind of an account, or its expiry time.
-package struct AccountKindSet: FactPayload {
-    package static var kind: UInt8 { 194 }
+extension AccountKindSet {
     package var restoreRule: RestoreRule { .sessions(.narrowKind(self)) }
-    package var userID: UserID
-    package var kind: AccountKind
-
-    package init(userID: UserID, kind: AccountKind) { (self.userID, self.kind) = (userID, kind) }
-
-    package func encode(into writer: inout ByteWriter) {
-        writer.string(userID)
-        writer.u8(0, with: kind)
-    }
-
-    package init(from reader: inout ByteReader) throws(DecodeError) {
-        userID = try reader.string()
-        kind = try reader.u8WithKind(max: 0).kind
-    }
 
     package func apply(into rows: inout Projector, at position: FactPosition) throws {
         try rows.change(rows.keys.account(userID)) { $0.kind = kind }
@@ -74,17 +61,7 @@ package struct AccountKindSet: FactPayload {
     }
 }
 
-/// A command that changes the kind of an account, or its expiry time.
-package struct SetAccountKind: CommandPayload {
-    package var change: AccountKindSet
-    package init(_ change: AccountKindSet) { self.change = change }
-
-    package static var kind: UInt8 { 194 }
-    package func encode(into writer: inout ByteWriter) { change.encode(into: &writer) }
-    package init(from reader: inout ByteReader) throws(DecodeError) {
-        change = try AccountKindSet(from: &reader)
-    }
-
+extension SetAccountKind {
     package var scopes: [ByteString] { [ByteString(change.userID)] }
     package var isAllowedOnLowDisk: Bool { true }
 

@@ -3,27 +3,8 @@ package import MatrixModel
 package import Primitives
 package import Projections
 
-/// The stored state of an account. `encryptedCredentials` is the password hash, encrypted with the
-/// user key.
-package struct AccountRow: Row {
-    package var keyID: UInt64
-    package var createdAt: WallTime
-    package var isAdministrator: Bool
-    package var kind: AccountKind
-    package var isDeactivated: Bool
-    package var encryptedCredentials: [UInt8]
-    /// A counter that increases with each new password and each logout of all devices. An increase
-    /// invalidates earlier password confirmations.
-    package var passwordVersion: UInt64
-    /// The networks from which the user has logged in, most recent last, as opaque identifiers that
-    /// only the servers can compute.
-    package var networks: [UInt64] = []
+extension AccountRow {
     package static let networksMax = 16
-    /// The lock reasons and the suspension.
-    package var restrictions: AccountLocks = []
-    /// The time of the latest `SessionsEnded`. Older app passwords are invalid, although the
-    /// encrypted factors can still contain them.
-    package var sessionsEndedAt = WallTime.zero
 
     /// The stored reasons for which the account is locked. See also `locks(at:)`.
     package var locks: AccountLocks { restrictions.subtracting([.suspension, .bridged]) }
@@ -36,25 +17,6 @@ package struct AccountRow: Row {
         return locks.union(.expired)
     }
 
-    package init(
-        keyID: UInt64,
-        createdAt: WallTime,
-        isAdministrator: Bool,
-        kind: AccountKind = .other,
-        isDeactivated: Bool,
-        encryptedCredentials: [UInt8],
-        passwordVersion: UInt64 = 0
-    ) {
-        self.keyID = keyID
-        self.createdAt = createdAt
-        self.isAdministrator = isAdministrator
-        self.kind = kind
-        self.isDeactivated = isDeactivated
-        self.encryptedCredentials = encryptedCredentials
-        self.passwordVersion = passwordVersion
-    }
-
-    package static var version: UInt8 { 3 }
     package func encode(into writer: inout ByteWriter) {
         writer.varint(keyID)
         writer.varint(createdAt)
@@ -94,24 +56,6 @@ extension ByteWriter {
 extension ByteReader {
     mutating func networks() throws(DecodeError) -> [UInt64] {
         try list(limit: AccountRow.networksMax) { reader throws(DecodeError) in try reader.u64() }
-    }
-}
-
-/// An encrypted profile, account data item or filter, with the index of the log entry that set it.
-package struct EncryptedRow: Row {
-    package var index: LogIndex
-    package var ciphertext: [UInt8]
-    package init(index: LogIndex, ciphertext: [UInt8]) {
-        self.index = index
-        self.ciphertext = ciphertext
-    }
-    package func encode(into writer: inout ByteWriter) {
-        writer.u64(index.raw)
-        writer.blob(ciphertext)
-    }
-    package init(from reader: inout ByteReader) throws(DecodeError) {
-        index = LogIndex(try reader.u64())
-        ciphertext = Array(try reader.blob())
     }
 }
 

@@ -1,29 +1,10 @@
-package import Primitives
-
-/// A bounded list of the email addresses that an account has had, as keyed hashes.
-///
-/// A recovery blocks all of these addresses, because an intruder can enter through one mailbox and
-/// then replace the address. A blocked address receives no links that open the account.
-package struct AddressHistory: Sendable, Hashable {
-    private enum State: UInt8 {
+extension AddressHistory {
+    enum State: UInt8 {
         case unused, used, blocked
-    }
-
-    private struct Entry: Hashable {
-        var hash: UInt64
-        var isBlocked: Bool
     }
 
     /// The maximum number of listed addresses.
     package static let countMax = 32
-
-    /// The addresses in the order in which they were last set.
-    private var entries: [Entry] = []
-    /// The state of every address that is not listed. It is the strictest state of any dropped
-    /// entry, so that an overflow ends no block.
-    private var unlisted = State.unused
-
-    package init() {}
 
     /// Whether the address that was set last is blocked.
     var isLatestBlocked: Bool { entries.last?.isBlocked == true }
@@ -63,23 +44,5 @@ package struct AddressHistory: Sendable, Hashable {
             let dropped = entries.removeFirst()
             if unlisted != .blocked { unlisted = dropped.isBlocked ? .blocked : .used }
         }
-    }
-
-    package func encode(into writer: inout ByteWriter) {
-        writer.varint(entries.count)
-        for entry in entries {
-            writer.u64(entry.hash)
-            writer.bool(entry.isBlocked)
-        }
-        writer.u8(unlisted.rawValue)
-    }
-
-    package init(from reader: inout ByteReader) throws(DecodeError) {
-        entries = try reader.list(limit: Self.countMax) { reader throws(DecodeError) in
-            Entry(hash: try reader.u64(), isBlocked: try reader.bool())
-        }
-        let raw = try reader.u8()
-        guard let state = State(rawValue: raw) else { throw .unknownKind(UInt64(raw)) }
-        unlisted = state
     }
 }

@@ -1,40 +1,10 @@
 import Encryption
-package import MatrixModel
+import MatrixModel
 package import Primitives
 
-/// A command that sets a password without revoking devices or app passwords.
-///
-/// Use this command only when the user opts out of revocation, or to rehash the current password.
-/// All other password changes use `RevokeCredentials` or `ResetPassword`.
-package struct ChangePassword: UserCommand {
-    package var userID: UserID
-    /// An encoded Argon2id hash. The leader encrypts it.
-    package var passwordHash: String
-    /// Whether the password is unchanged and only its hash parameters are new. Otherwise the command
-    /// increments `passwordVersion`, which ends browser sessions and pending confirmations.
-    package var isRehash: Bool
-
-    package init(userID: UserID, passwordHash: String, isRehash: Bool = false) {
-        self.userID = userID
-        self.passwordHash = passwordHash
-        self.isRehash = isRehash
-    }
-
-    package static var kind: UInt8 { 21 }
+extension ChangePassword {
     /// Versions 1 and 2 could also remove devices, and are refused.
     package static var version: UInt8 { 3 }
-
-    package func encode(into writer: inout ByteWriter) {
-        writer.string(userID)
-        writer.string(passwordHash)
-        writer.bool(isRehash)
-    }
-
-    package init(from reader: inout ByteReader) throws(DecodeError) {
-        userID = try reader.string()
-        passwordHash = try reader.string()
-        isRehash = try reader.bool()
-    }
 
     package var scopes: [ByteString] { [ByteString(userID)] }
 

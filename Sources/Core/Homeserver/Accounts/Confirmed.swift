@@ -1,21 +1,7 @@
-package import MatrixModel
+import MatrixModel
 package import Primitives
 
-/// A wrapper for a command that the user confirmed with their password. It is rejected if
-/// `passwordVersion` has changed since the confirmation.
-package struct Confirmed: UserCommand {
-    package var userID: UserID
-    /// The version of the password that was checked.
-    package var passwordVersion: UInt64
-    package var action: Command.Action
-    package init(userID: UserID, passwordVersion: UInt64, action: Command.Action) {
-        self.userID = userID
-        self.passwordVersion = passwordVersion
-        self.action = action
-    }
-
-    package static var kind: UInt8 { 33 }
-
+extension Confirmed {
     package func encode(into writer: inout ByteWriter) {
         writer.string(userID)
         writer.varint(passwordVersion)

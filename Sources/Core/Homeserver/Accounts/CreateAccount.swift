@@ -1,33 +1,6 @@
-import Encryption
-package import MatrixModel
 package import Primitives
 
-/// A command that registers a user.
-package struct CreateAccount: UserCommand {
-    package var userID: UserID
-    /// An encoded Argon2id hash. The leader encrypts it.
-    package var passwordHash: String
-    package var isAdministrator: Bool
-    package var kind: AccountKind
-    /// The device to log in immediately, or nil if the client inhibited the login.
-    package var device: AddDevice?
-    package init(
-        userID: UserID,
-        passwordHash: String,
-        isAdministrator: Bool,
-        kind: AccountKind = .other,
-        device: AddDevice?
-    ) {
-        self.userID = userID
-        self.passwordHash = passwordHash
-        self.isAdministrator = isAdministrator
-        self.kind = kind
-        self.device = device
-    }
-
-    package static var kind: UInt8 { 20 }
-    package static var version: UInt8 { 2 }
-
+extension CreateAccount {
     package func encode(into writer: inout ByteWriter) {
         writer.string(userID)
         writer.string(passwordHash)

@@ -17,12 +17,6 @@ package enum CredentialKind: UInt8, Sendable, CaseIterable {
     case agentToken = 7
     case holdExport = 8
     case delayID = 9
-
-    fileprivate init(from reader: inout ByteReader) throws(DecodeError) {
-        let number = try reader.u8()
-        guard let kind = Self(rawValue: number) else { throw .unknownKind(UInt64(number)) }
-        self = kind
-    }
 }
 
 extension StateKeys {
@@ -45,66 +39,17 @@ extension StateReader {
     }
 }
 
-/// A fact that replaces the hashes of a user's credentials of one kind.
-package struct CredentialHashesSet: FactPayload {
-    package static var kind: UInt8 { 218 }
+extension CredentialHashesSet {
     package var restoreRule: RestoreRule { .undo }
-    package var userID: UserID
-    package var credential: CredentialKind
-    package var hashes: [ExpiringName]
-
-    package init(_ credential: CredentialKind, of userID: UserID, hashes: [ExpiringName]) {
-        self.userID = userID
-        self.credential = credential
-        self.hashes = hashes
-    }
-
-    package func encode(into writer: inout ByteWriter) {
-        writer.string(userID)
-        writer.u8(credential.rawValue)
-        writer.names(hashes)
-    }
-
-    package init(from reader: inout ByteReader) throws(DecodeError) {
-        userID = try reader.string()
-        credential = try CredentialKind(from: &reader)
-        hashes = try reader.names()
-    }
 
     package func apply(into rows: inout Projector, at position: FactPosition) throws {
         rows.put(rows.keys.credentialHashes(credential, userID), ExpiringNamesRow(hashes))
     }
 }
 
-/// A command that stores the hash of a new credential and deletes the hashes that have expired. The
-/// account need not exist, because an invitation precedes it.
-package struct RecordCredential: UserCommand {
+extension RecordCredential {
     /// The maximum number of hashes of one kind for one user. A further hash replaces the oldest.
     package static let perKindMax = 100
-
-    package var userID: UserID
-    package var credential: CredentialKind
-    package var hash: ExpiringName
-
-    package init(_ credential: CredentialKind, of userID: UserID, hash: ExpiringName) {
-        self.userID = userID
-        self.credential = credential
-        self.hash = hash
-    }
-
-    package static var kind: UInt8 { 218 }
-
-    package func encode(into writer: inout ByteWriter) {
-        writer.string(userID)
-        writer.u8(credential.rawValue)
-        hash.encode(into: &writer)
-    }
-
-    package init(from reader: inout ByteReader) throws(DecodeError) {
-        userID = try reader.string()
-        credential = try CredentialKind(from: &reader)
-        hash = try ExpiringName(from: &reader)
-    }
 
     package var scopes: [ByteString] { [ByteString(userID)] }
     /// An administrator must be able to log in to free disk space.

@@ -1,35 +1,5 @@
-package import MatrixModel
-package import Primitives
-
-/// A fact that stores a new, encrypted password hash.
-package struct CredentialsChanged: FactPayload {
-    package static var kind: UInt8 { 31 }
+extension CredentialsChanged {
     package var restoreRule: RestoreRule { .keepLatest(.password(userID)) }
-    package static var version: UInt8 { 2 }
-    package var userID: UserID
-    package var encryptedCredentials: [UInt8]
-    /// The version of the password. Rehashing the same password does not change it.
-    package var passwordVersion: UInt64
-
-    package init(userID: UserID, encryptedCredentials: [UInt8], passwordVersion: UInt64) {
-        self.userID = userID
-        self.encryptedCredentials = encryptedCredentials
-        self.passwordVersion = passwordVersion
-    }
-
-    package func encode(into writer: inout ByteWriter) {
-        writer.string(userID)
-        writer.blob(encryptedCredentials)
-        writer.varint(passwordVersion)
-    }
-
-    package init(from reader: inout ByteReader) throws(DecodeError) {
-        userID = try reader.string()
-        encryptedCredentials = Array(try reader.blob())
-        passwordVersion = try reader.varint()
-    }
-
-    package var encryptedItems: [[UInt8]] { [encryptedCredentials] }
 
     package func apply(
         into rows: inout Projector,

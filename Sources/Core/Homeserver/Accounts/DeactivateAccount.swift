@@ -1,30 +1,8 @@
-package import MatrixModel
+import MatrixModel
 package import Primitives
 import Projections
 
-/// A command that deactivates an account. The user can no longer log in, and leaves all rooms
-/// through outbox messages.
-package struct DeactivateAccount: UserCommand {
-    package var userID: UserID
-    /// Whether the user key is destroyed afterwards.
-    package var erase: Bool
-    package init(userID: UserID, erase: Bool) {
-        self.userID = userID
-        self.erase = erase
-    }
-
-    package static var kind: UInt8 { 22 }
-
-    package func encode(into writer: inout ByteWriter) {
-        writer.string(userID)
-        writer.bool(erase)
-    }
-
-    package init(from reader: inout ByteReader) throws(DecodeError) {
-        userID = try reader.string()
-        erase = try reader.bool()
-    }
-
+extension DeactivateAccount {
     package var scopes: [ByteString] {
         [ByteString(userID), MembershipRow.scope(of: userID), SetKeyBackup.scope(of: userID)]
     }

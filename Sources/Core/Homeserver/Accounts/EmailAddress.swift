@@ -20,38 +20,11 @@ package struct EmailAddress: Sendable, Hashable {
     }
 }
 
-/// A command that sets or removes the email address of an account. It does not check whether the
-/// address is unique.
-///
-/// The block of an address ends only if the user sets that address.
-package struct SetEmail: UserCommand {
-    package var userID: UserID
-    package var address: String?
-    package var isChosenByUser: Bool
-    /// The earlier row of `address`, if the command reverts a change. Its history is ignored.
-    package var revertsTo: EmailRow?
-
+extension SetEmail {
     package init(of userID: UserID, to address: EmailAddress?, isChosenByUser: Bool = false) {
         self.isChosenByUser = isChosenByUser
         self.userID = userID
         self.address = address?.raw
-    }
-
-    package static var kind: UInt8 { 114 }
-
-    package func encode(into writer: inout ByteWriter) {
-        writer.string(userID)
-        writer.optional(address)
-        writer.bool(isChosenByUser)
-        writer.bool(revertsTo != nil)
-        revertsTo?.encode(into: &writer)
-    }
-
-    package init(from reader: inout ByteReader) throws(DecodeError) {
-        userID = try reader.string()
-        address = try reader.optionalString()
-        isChosenByUser = try reader.bool()
-        if try reader.bool() { revertsTo = try EmailRow(from: &reader) }
     }
 
     package var scopes: [ByteString] { [ByteString(userID)] }
@@ -84,16 +57,7 @@ package struct SetEmail: UserCommand {
     }
 }
 
-/// The email address of an account. A removal leaves a row, so that Raft snapshots show it.
-package struct EmailRow: Row {
-    /// The address, encrypted with the user key. It is empty after a removal.
-    package var ciphertext: [UInt8]
-    package var setAt: WallTime
-    /// Whether the address was set in My account, and therefore possibly by an intruder.
-    package var isChosenByUser: Bool
-    /// The addresses that the account has had. The current address is the latest one.
-    package var history: AddressHistory
-
+extension EmailRow {
     /// Whether the address receives no links that open the account, because the account was
     /// recovered and an intruder may read the mailbox.
     package var isBlocked: Bool { !ciphertext.isEmpty && history.isLatestBlocked }
@@ -101,47 +65,12 @@ package struct EmailRow: Row {
     /// The row of an account that has never had an address.
     package static let unset = EmailRow([], setAt: .zero)
 
-    package init(
-        _ ciphertext: [UInt8],
-        setAt: WallTime,
-        isChosenByUser: Bool = false,
-        history: AddressHistory = AddressHistory()
-    ) {
-        (self.ciphertext, self.setAt) = (ciphertext, setAt)
-        (self.isChosenByUser, self.history) = (isChosenByUser, history)
-    }
-
     /// Removes the address and keeps the history.
     mutating func removeAddress() { (ciphertext, isChosenByUser) = ([], false) }
-
-    package func encode(into writer: inout ByteWriter) {
-        writer.blob(ciphertext)
-        writer.varint(setAt)
-        writer.bool(isChosenByUser)
-        history.encode(into: &writer)
-    }
-
-    package init(from reader: inout ByteReader) throws(DecodeError) {
-        ciphertext = Array(try reader.blob())
-        setAt = try reader.wallTime()
-        isChosenByUser = try reader.bool()
-        history = try AddressHistory(from: &reader)
-    }
 }
 
-/// A fact that replaces the email address of an account.
-package struct EmailSet: UserRowFact {
-    package static var kind: UInt8 { 114 }
+extension EmailSet {
     package var restoreRule: RestoreRule { .sessions(.removeChangedEmail(self)) }
-    package var userID: UserID
-    package var row: EmailRow
-
-    package init(userID: UserID, row: EmailRow) {
-        self.userID = userID
-        self.row = row
-    }
-
-    package var encryptedItems: [[UInt8]] { row.ciphertext.isEmpty ? [] : [row.ciphertext] }
 
     package func apply(into rows: inout Projector, at position: FactPosition) throws {
         rows.put(rows.keys.email(userID), row)

@@ -1,4 +1,4 @@
-package import MatrixModel
+import MatrixModel
 package import Primitives
 
 /// The reasons for which an account is locked. The devices of a locked account stay logged in and
@@ -26,31 +26,7 @@ package struct AccountLocks: OptionSet, Sendable, Hashable {
     package static let expired = AccountLocks(rawValue: 0x40)
 }
 
-/// A command that adds or removes one lock reason. The account is unlocked when no reason remains.
-package struct LockAccount: CommandPayload {
-    package var userID: UserID
-    package var reason: AccountLocks
-    package var isLocked: Bool
-    package init(userID: UserID, for reason: AccountLocks, isLocked: Bool) {
-        self.userID = userID
-        self.reason = reason
-        self.isLocked = isLocked
-    }
-
-    package static var kind: UInt8 { 57 }
-
-    package func encode(into writer: inout ByteWriter) {
-        writer.string(userID)
-        writer.u8(reason.rawValue)
-        writer.bool(isLocked)
-    }
-
-    package init(from reader: inout ByteReader) throws(DecodeError) {
-        userID = try reader.string()
-        reason = AccountLocks(rawValue: try reader.u8())
-        isLocked = try reader.bool()
-    }
-
+extension LockAccount {
     /// The revocation that is part of a lock by SCIM, so that no session returns with the user.
     private var revocation: RevokeCredentials? {
         isLocked && reason == .bySCIM ? RevokeCredentials(userID: userID) : nil
@@ -96,27 +72,8 @@ package struct LockAccount: CommandPayload {
     }
 }
 
-/// A fact that replaces the lock reasons of an account. An empty set unlocks the account.
-package struct AccountLocked: FactPayload {
-    package static var kind: UInt8 { 69 }
+extension AccountLocked {
     package var restoreRule: RestoreRule { .sessions(.keepLocks(self)) }
-    package var userID: UserID
-    package var locks: AccountLocks
-
-    package init(userID: UserID, locks: AccountLocks) {
-        self.userID = userID
-        self.locks = locks
-    }
-
-    package func encode(into writer: inout ByteWriter) {
-        writer.string(userID)
-        writer.u8(locks.rawValue)
-    }
-
-    package init(from reader: inout ByteReader) throws(DecodeError) {
-        userID = try reader.string()
-        locks = AccountLocks(rawValue: try reader.u8())
-    }
 
     package func apply(into rows: inout Projector, at position: FactPosition) throws {
         try rows.change(rows.keys.account(userID)) { $0.restrictions = locks }

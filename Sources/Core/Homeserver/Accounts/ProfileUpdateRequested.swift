@@ -1,38 +1,11 @@
 import Encryption
-package import MatrixModel
+import MatrixModel
 import MatrixRules
 package import Primitives
 
-/// A message that asks a room's partition to send a member event with the user's new profile.
-package struct ProfileUpdateRequested: PartitionMessage {
-    package static var kind: UInt8 { 64 }
+extension ProfileUpdateRequested {
     package var restoreRule: RestoreRule { .undo }
     package var recoveryRule: RecoveryRule { .lost }
-    package var userID: UserID
-    package var roomID: RoomID
-    package var encryptedProfile: [UInt8]
-    package var userKeyID: UInt64
-
-    package init(userID: UserID, roomID: RoomID, encryptedProfile: [UInt8], userKeyID: UInt64) {
-        self.userID = userID
-        self.roomID = roomID
-        self.encryptedProfile = encryptedProfile
-        self.userKeyID = userKeyID
-    }
-
-    package func encode(into writer: inout ByteWriter) {
-        writer.string(userID)
-        writer.string(roomID)
-        writer.blob(encryptedProfile)
-        writer.varint(userKeyID)
-    }
-
-    package init(from reader: inout ByteReader) throws(DecodeError) {
-        userID = try reader.string()
-        roomID = try reader.string()
-        encryptedProfile = Array(try reader.blob())
-        userKeyID = try reader.varint()
-    }
 
     package func apply(
         into rows: inout Projector,

@@ -3,10 +3,7 @@ package import MatrixModel
 package import Primitives
 package import Projections
 
-/// A message that an AI agent has proposed, and that is sent only if the user approves it.
-///
-/// A user has `slotCount` rows. A new proposal replaces one that is decided or has expired.
-package struct ProposalRow: Row {
+extension ProposalRow {
     package static let slotCount: UInt8 = 16
     package static let idCount = 16
     package static let lifetimeMilliseconds: UInt64 = 10 * 60 * 1_000
@@ -16,101 +13,19 @@ package struct ProposalRow: Row {
         case pending = 0
         case approved = 1
         case rejected = 2
-
-        init(from reader: inout ByteReader) throws(DecodeError) {
-            let number = try reader.u8()
-            guard let state = State(rawValue: number) else { throw .unknownKind(UInt64(number)) }
-            self = state
-        }
-    }
-
-    /// A random value of `idCount` bytes.
-    package let id: [UInt8]
-    package let expiresAt: WallTime
-    package var state: State
-    /// The message and its grant, encrypted with the user key.
-    package let ciphertext: [UInt8]
-
-    package init(id: [UInt8], expiresAt: WallTime, state: State, ciphertext: [UInt8]) {
-        self.id = id
-        self.expiresAt = expiresAt
-        self.state = state
-        self.ciphertext = ciphertext
-    }
-
-    package func encode(into writer: inout ByteWriter) {
-        writer.blob(id)
-        writer.varint(expiresAt)
-        writer.u8(state.rawValue)
-        writer.blob(ciphertext)
-    }
-
-    package init(from reader: inout ByteReader) throws(DecodeError) {
-        id = Array(try reader.blob())
-        expiresAt = try reader.wallTime()
-        state = try State(from: &reader)
-        ciphertext = Array(try reader.blob())
     }
 }
 
-/// A fact that stores a proposal in one of a user's slots.
-package struct ProposalStored: FactPayload {
-    package static var kind: UInt8 { 178 }
+extension ProposalStored {
     package var restoreRule: RestoreRule { .undo }
-    package var userID: UserID
-    package var slot: UInt8
-    package var row: ProposalRow
-
-    package init(userID: UserID, slot: UInt8, row: ProposalRow) {
-        self.userID = userID
-        self.slot = slot
-        self.row = row
-    }
-
-    package var encryptedItems: [[UInt8]] { [row.ciphertext] }
-
-    package func encode(into writer: inout ByteWriter) {
-        writer.string(userID)
-        writer.u8(slot)
-        row.encode(into: &writer)
-    }
-
-    package init(from reader: inout ByteReader) throws(DecodeError) {
-        userID = try reader.string()
-        slot = try reader.u8()
-        row = try ProposalRow(from: &reader)
-    }
 
     package func apply(into rows: inout Projector, at position: FactPosition) throws {
         rows.put(rows.keys.proposal(userID, slot), row)
     }
 }
 
-/// A fact that approves or rejects the proposal in one of a user's slots.
-package struct ProposalDecided: FactPayload {
-    package static var kind: UInt8 { 179 }
+extension ProposalDecided {
     package var restoreRule: RestoreRule { .undo }
-    package var userID: UserID
-    package var slot: UInt8
-    package var isApproved: Bool
-
-    package init(userID: UserID, slot: UInt8, isApproved: Bool) {
-        self.userID = userID
-        self.slot = slot
-        self.isApproved = isApproved
-    }
-
-    package func encode(into writer: inout ByteWriter) {
-        writer.string(userID)
-        writer.u8(slot)
-        writer.bool(isApproved)
-    }
-
-    package init(from reader: inout ByteReader) throws(DecodeError) {
-        userID = try reader.string()
-        slot = try reader.u8()
-        isApproved = try reader.bool()
-    }
 
     package func apply(into rows: inout Projector, at position: FactPosition) throws {
         let key = rows.keys.proposal(userID, slot)
@@ -120,32 +35,7 @@ package struct ProposalDecided: FactPayload {
     }
 }
 
-/// A command that encrypts and stores a proposal. It is rejected with `M_USER_LIMIT_EXCEEDED` if
-/// all of the user's slots hold pending proposals.
-package struct StoreProposal: UserCommand {
-    package static var kind: UInt8 { 178 }
-    package var userID: UserID
-    package var id: [UInt8]
-    package var content: [UInt8]
-
-    package init(userID: UserID, id: [UInt8], content: [UInt8]) {
-        self.userID = userID
-        self.id = id
-        self.content = content
-    }
-
-    package func encode(into writer: inout ByteWriter) {
-        writer.string(userID)
-        writer.blob(id)
-        writer.blob(content)
-    }
-
-    package init(from reader: inout ByteReader) throws(DecodeError) {
-        userID = try reader.string()
-        id = Array(try reader.blob())
-        content = Array(try reader.blob())
-    }
-
+extension StoreProposal {
     package var scopes: [ByteString] { [ByteString(userID)] }
 
     package func decide(in decider: inout Decider, _ context: DecisionContext) throws -> Decision {
@@ -171,31 +61,7 @@ package struct StoreProposal: UserCommand {
     }
 }
 
-/// A command that approves or rejects a proposal. Only the first decision succeeds.
-package struct DecideProposal: UserCommand {
-    package static var kind: UInt8 { 179 }
-    package var userID: UserID
-    package var id: [UInt8]
-    package var isApproved: Bool
-
-    package init(userID: UserID, id: [UInt8], isApproved: Bool) {
-        self.userID = userID
-        self.id = id
-        self.isApproved = isApproved
-    }
-
-    package func encode(into writer: inout ByteWriter) {
-        writer.string(userID)
-        writer.blob(id)
-        writer.bool(isApproved)
-    }
-
-    package init(from reader: inout ByteReader) throws(DecodeError) {
-        userID = try reader.string()
-        id = Array(try reader.blob())
-        isApproved = try reader.bool()
-    }
-
+extension DecideProposal {
     package var scopes: [ByteString] { [ByteString(userID)] }
 
     package func decide(in decider: inout Decider, _ context: DecisionContext) throws -> Decision {

@@ -2,45 +2,16 @@ package import MatrixModel
 package import Primitives
 package import Projections
 
-/// A command that queues a lock for an account in an unreachable partition, or withdraws that lock.
-///
-/// It must be sent to one of `Topology.lockQueues`. The lock is *pending* until the account's
-/// partition receives it, and every node that has the queue's rows enforces it meanwhile.
-package struct QueueLock: CommandPayload {
-    package var lock: LockAccount
-    /// The ID of the account's content key. After a restore, the name can have another account.
-    package var keyID: UInt64
-    /// The account's partition.
-    package var home: PartitionID
-
-    package init(_ lock: LockAccount, keyID: UInt64, home: PartitionID) {
-        (self.lock, self.keyID, self.home) = (lock, keyID, home)
-    }
-
-    package static var kind: UInt8 { 69 }
+extension QueueLock {
     package var scopes: [ByteString] { [] }
     package var isAllowedOnLowDisk: Bool { true }
-
-    package func encode(into writer: inout ByteWriter) {
-        lock.encode(into: &writer)
-        writer.varint(keyID)
-        writer.u16(home.raw)
-    }
-
-    package init(from reader: inout ByteReader) throws(DecodeError) {
-        lock = try LockAccount(from: &reader)
-        keyID = try reader.varint()
-        home = PartitionID(try reader.u16())
-    }
 
     package func decide(in decider: inout Decider, _ context: DecisionContext) throws -> Decision {
         .append(LockRequested(self, at: context.logTime, stage: .queued).queueingFacts, .done)
     }
 }
 
-/// A fact that records a `QueueLock` command, first in the queue's partition and then in the
-/// account's partition.
-package struct LockRequested: PartitionMessage {
+extension LockRequested {
     /// The progress of a request.
     package enum Stage: UInt8, Sendable {
         case queued
@@ -50,29 +21,8 @@ package struct LockRequested: PartitionMessage {
         case locked
     }
 
-    package static var kind: UInt8 { 6 }
     package var restoreRule: RestoreRule { .keepPendingLock(self) }
     package var recoveryRule: RecoveryRule { .reconciled }
-    package var request: QueueLock
-    package var time: WallTime
-    package var stage: Stage
-
-    package init(_ request: QueueLock, at time: WallTime, stage: Stage) {
-        (self.request, self.time, self.stage) = (request, time, stage)
-    }
-
-    package func encode(into writer: inout ByteWriter) {
-        request.encode(into: &writer)
-        writer.varint(time)
-        writer.u8(stage.rawValue)
-    }
-
-    package init(from reader: inout ByteReader) throws(DecodeError) {
-        request = try QueueLock(from: &reader)
-        time = try reader.wallTime()
-        guard let stage = Stage(rawValue: try reader.u8()) else { throw .invalid("lock stage") }
-        self.stage = stage
-    }
 
     package var scopes: [ByteString] { request.lock.scopes }
 

@@ -1,20 +1,8 @@
-package import MatrixModel
+import MatrixModel
 package import Primitives
 import Projections
 
-/// A command that makes a deactivated account active again, without any credentials.
-package struct ReactivateAccount: UserCommand {
-    package var userID: UserID
-    package init(userID: UserID) { self.userID = userID }
-
-    package static var kind: UInt8 { 79 }
-
-    package func encode(into writer: inout ByteWriter) { writer.string(userID) }
-
-    package init(from reader: inout ByteReader) throws(DecodeError) {
-        userID = try reader.string()
-    }
-
+extension ReactivateAccount {
     package var scopes: [ByteString] { [ByteString(userID), IssueOpenIDToken.scope] }
 
     package func decide(
@@ -54,19 +42,8 @@ package struct ReactivateAccount: UserCommand {
     }
 }
 
-/// A fact that ends the deactivation of an account.
-package struct AccountReactivated: FactPayload {
-    package static var kind: UInt8 { 79 }
+extension AccountReactivated {
     package var restoreRule: RestoreRule { .sessions(.undoReactivation(userID)) }
-    package var userID: UserID
-
-    package init(userID: UserID) { self.userID = userID }
-
-    package func encode(into writer: inout ByteWriter) { writer.string(userID) }
-
-    package init(from reader: inout ByteReader) throws(DecodeError) {
-        userID = try reader.string()
-    }
 
     package func apply(into rows: inout Projector, at position: FactPosition) throws {
         try rows.change(rows.keys.account(userID)) { $0.isDeactivated = false }

@@ -2,20 +2,7 @@ package import MatrixModel
 package import Primitives
 import Projections
 
-/// A command that reserves a user ID with capital letters, before its account is created.
-///
-/// IDs that differ only by case can be in different partitions. This command runs in the partition
-/// of the lower-case ID, so one leader decides between all spellings of a name.
-package struct ReserveSpelling: CommandPayload {
-    package static var kind: UInt8 { 172 }
-    package var userID: UserID
-
-    package init(userID: UserID) { self.userID = userID }
-
-    package func encode(into writer: inout ByteWriter) { writer.string(userID) }
-
-    package init(from reader: inout ByteReader) throws(DecodeError) { userID = try reader.string() }
-
+extension ReserveSpelling {
     package var scopes: [ByteString] { [ByteString(userID.lowercased)] }
 
     package func decide(in decider: inout Decider, _ context: DecisionContext) throws -> Decision {
@@ -31,18 +18,8 @@ package struct ReserveSpelling: CommandPayload {
     }
 }
 
-/// A fact that makes a user ID the only spelling of its name. Like the name of an account, the
-/// reservation outlasts a deactivation and an erasure.
-package struct SpellingReserved: FactPayload {
-    package static var kind: UInt8 { 172 }
+extension SpellingReserved {
     package var restoreRule: RestoreRule { .undo }
-    package var userID: UserID
-
-    package init(userID: UserID) { self.userID = userID }
-
-    package func encode(into writer: inout ByteWriter) { writer.string(userID) }
-
-    package init(from reader: inout ByteReader) throws(DecodeError) { userID = try reader.string() }
 
     package func apply(into rows: inout Projector, at position: FactPosition) throws {
         rows.put(rows.keys.userSpelling(userID.lowercased), BareRow(userID.raw))

@@ -1,38 +1,7 @@
-import Encryption
-package import MatrixModel
+import MatrixModel
 package import Primitives
 
-/// A command that replaces a forgotten password and uses up the account's reset links.
-///
-/// The command ends app passwords and everything that is bound to `passwordVersion`. Devices and
-/// second factors remain.
-package struct ResetPassword: UserCommand {
-    package var userID: UserID
-    /// An encoded Argon2id hash. The leader encrypts it.
-    package var passwordHash: String
-    /// The stored hash of the link that permits the reset.
-    package var linkHash: [UInt8]
-
-    package init(userID: UserID, passwordHash: String, linkHash: [UInt8]) {
-        self.userID = userID
-        self.passwordHash = passwordHash
-        self.linkHash = linkHash
-    }
-
-    package static var kind: UInt8 { 206 }
-
-    package func encode(into writer: inout ByteWriter) {
-        writer.string(userID)
-        writer.string(passwordHash)
-        writer.blob(linkHash)
-    }
-
-    package init(from reader: inout ByteReader) throws(DecodeError) {
-        userID = try reader.string()
-        passwordHash = try reader.string()
-        linkHash = Array(try reader.blob())
-    }
-
+extension ResetPassword {
     package var scopes: [ByteString] { [ByteString(userID)] }
     package var isAllowedOnLowDisk: Bool { true }
 

@@ -1,61 +1,8 @@
 import Encryption
-package import MatrixModel
 package import Primitives
 import Projections
 
-/// A command that revokes an account's credentials in one log entry. The recovery of a
-/// compromised account uses this command.
-///
-/// The command always revokes:
-///
-/// - devices with their access tokens, refresh tokens and pushers, including the dehydrated device;
-/// - app passwords and OpenID tokens;
-/// - pending delayed events, because a delay ID can send its event without an access token;
-/// - service tokens, and invitation and recovery links, that the account created;
-/// - everything that is bound to the account's `passwordVersion`: browser sessions, CLI logins,
-///   login tokens, authorization codes, pending confirmations, recovery links and agents' grants.
-///
-/// A new kind of credential must be revoked here or be bound to `passwordVersion`.
-package struct RevokeCredentials: UserCommand {
-    package var userID: UserID
-    /// An encoded Argon2id hash to set as the password. An empty string removes the password, and nil
-    /// keeps it.
-    package var passwordHash: String?
-    /// The device that stays logged in.
-    package var retainedDevice: DeviceID?
-    /// Whether to also remove second factors, recovery codes, and the provider links and the email
-    /// address that the user added, and to block every address that the account has had. Only
-    /// administrators may set this.
-    package var resetsFactors: Bool
-
-    package init(
-        userID: UserID,
-        passwordHash: String? = nil,
-        retainedDevice: DeviceID? = nil,
-        resetsFactors: Bool = false
-    ) {
-        self.userID = userID
-        self.passwordHash = passwordHash
-        self.retainedDevice = retainedDevice
-        self.resetsFactors = resetsFactors
-    }
-
-    package static var kind: UInt8 { 62 }
-
-    package func encode(into writer: inout ByteWriter) {
-        writer.string(userID)
-        writer.optional(passwordHash)
-        writer.optional(retainedDevice)
-        writer.bool(resetsFactors)
-    }
-
-    package init(from reader: inout ByteReader) throws(DecodeError) {
-        userID = try reader.string()
-        passwordHash = try reader.optionalString()
-        retainedDevice = try reader.optionalString()
-        resetsFactors = try reader.bool()
-    }
-
+extension RevokeCredentials {
     package var scopes: [ByteString] {
         MembershipRow.scopes(ofDevicesOf: userID) + [
             SetPusher.scope(of: userID), IssueOpenIDToken.scope,

@@ -3,21 +3,7 @@ package import MatrixModel
 package import Primitives
 import Projections
 
-/// A command that replaces a user's profile. The display name and avatar are sent to every joined
-/// room through the outbox.
-package struct SetProfile: UserCommand {
-    package var userID: UserID
-    /// The profile as a JSON object.
-    package var profile: [UInt8]
-    /// Whether the display name or avatar changed, so that the user's rooms must be updated.
-    package var updatesRooms: Bool
-    /// The expected version: the log index that set the profile on which this one is based, or zero
-    /// if there was none.
-    ///
-    /// The command is rejected if the profile has changed since then. Nil replaces the profile
-    /// unconditionally.
-    package var replacing: LogIndex?
-
+extension SetProfile {
     package init(
         userID: UserID,
         _ profile: Profile,
@@ -41,23 +27,6 @@ package struct SetProfile: UserCommand {
             Profile(displayName: displayName, avatarURL: avatarURL),
             replacing: replacing
         )
-    }
-
-    package static var kind: UInt8 { 23 }
-    package static var version: UInt8 { 3 }
-
-    package func encode(into writer: inout ByteWriter) {
-        writer.string(userID)
-        writer.blob(profile)
-        writer.bool(updatesRooms)
-        writer.expectedVersion(replacing)
-    }
-
-    package init(from reader: inout ByteReader) throws(DecodeError) {
-        userID = try reader.string()
-        profile = Array(try reader.blob())
-        updatesRooms = try reader.bool()
-        replacing = try reader.expectedVersion()
     }
 
     package var scopes: [ByteString] { [ByteString(userID), MembershipRow.scope(of: userID)] }

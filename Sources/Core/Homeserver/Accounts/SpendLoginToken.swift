@@ -1,32 +1,8 @@
 import MatrixModel
 package import Primitives
 
-/// A command that logs a device in with a login token, and consumes the token. Its result is the ID
-/// of the token's user.
-package struct SpendLoginToken: CommandPayload {
+extension SpendLoginToken {
     static let scopes: [ByteString] = ["login tokens"]
-
-    package var tokenMAC: [UInt8]
-    /// The device to log in, which must belong to the token's user. Nil only spends the token.
-    package var device: AddDevice?
-    package init(tokenMAC: [UInt8], device: AddDevice?) {
-        self.tokenMAC = tokenMAC
-        self.device = device
-    }
-
-    package static var kind: UInt8 { 25 }
-    package static var version: UInt8 { 2 }
-
-    package func encode(into writer: inout ByteWriter) {
-        writer.blob(tokenMAC)
-        writer.bool(device != nil)
-        device?.encode(into: &writer)
-    }
-
-    package init(from reader: inout ByteReader) throws(DecodeError) {
-        tokenMAC = Array(try reader.blob())
-        device = try reader.bool() ? try AddDevice(from: &reader) : nil
-    }
 
     package var scopes: [ByteString] { Self.scopes + (device?.scopes ?? []) }
 

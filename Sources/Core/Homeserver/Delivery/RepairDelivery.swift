@@ -1,11 +1,6 @@
-package import MatrixModel
 package import Primitives
-import Projections
 
-/// A command with which an administrator handles the events that an integration has not accepted.
-///
-/// It increases the cursor's revision, so the delivering node cannot overwrite the change.
-package struct RepairDelivery: CommandPayload {
+extension RepairDelivery {
     /// The change to the cursor.
     package enum Step: UInt8, Sendable {
         /// Sets aside the events of all failing transactions.
@@ -16,29 +11,8 @@ package struct RepairDelivery: CommandPayload {
         case discard = 2
     }
 
-    package static var kind: UInt8 { 181 }
-    package var userID: UserID
-    package var step: Step
-
-    package init(userID: UserID, step: Step) {
-        self.userID = userID
-        self.step = step
-    }
-
     package var scopes: [ByteString] { [ByteString(userID)] }
     package var isAllowedOnLowDisk: Bool { true }
-
-    package func encode(into writer: inout ByteWriter) {
-        writer.string(userID)
-        writer.u8(step.rawValue)
-    }
-
-    package init(from reader: inout ByteReader) throws(DecodeError) {
-        userID = try reader.string()
-        let raw = try reader.u8()
-        guard let step = Step(rawValue: raw) else { throw .unknownKind(UInt64(raw)) }
-        self.step = step
-    }
 
     package func decide(in decider: inout Decider, _ context: DecisionContext) throws -> Decision {
         guard var cursor = try decider.rows.deliveryCursor(of: userID) else {

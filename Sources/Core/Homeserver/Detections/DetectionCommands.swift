@@ -1,35 +1,8 @@
-import Encryption
-package import MatrixModel
+import MatrixModel
 package import Primitives
 import Projections
 
-/// A command that stores a detection. If a detection of the same subject is open, the command only
-/// postpones its end.
-package struct RecordDetection: CommandPayload {
-    package static var kind: UInt8 { 201 }
-    /// The new row, without its ciphertext.
-    package var row: DetectionRow
-    package var detection: Detection
-    /// The ID of the key that encrypts the detection: the user key, so that erasing the user erases
-    /// the detection, or the audit log's monthly key if the detection has no user.
-    package var keyID: UInt64
-
-    package init(_ row: DetectionRow, _ detection: Detection, keyID: UInt64) {
-        (self.row, self.detection, self.keyID) = (row, detection, keyID)
-    }
-
-    package func encode(into writer: inout ByteWriter) {
-        row.encode(into: &writer)
-        detection.encode(into: &writer)
-        writer.varint(keyID)
-    }
-
-    package init(from reader: inout ByteReader) throws(DecodeError) {
-        row = try DetectionRow(from: &reader)
-        detection = try Detection(from: &reader)
-        keyID = try reader.varint()
-    }
-
+extension RecordDetection {
     package var scopes: [ByteString] { ["detections"] }
     /// The attack may be the reason why the disk is filling.
     package var isAllowedOnLowDisk: Bool { true }
@@ -75,16 +48,7 @@ package struct RecordDetection: CommandPayload {
     }
 }
 
-/// A command that marks a detection as dismissed. Until the detection's end, further evidence of
-/// the same subject is ignored.
-package struct DismissDetection: CommandPayload {
-    package static var kind: UInt8 { 202 }
-    package var id: ByteString
-
-    package init(id: ByteString) { self.id = id }
-    package func encode(into writer: inout ByteWriter) { writer.string(id) }
-    package init(from reader: inout ByteReader) throws(DecodeError) { id = try reader.string() }
-
+extension DismissDetection {
     package var scopes: [ByteString] { ["detections"] }
     package var isAllowedOnLowDisk: Bool { true }
 
@@ -100,14 +64,7 @@ package struct DismissDetection: CommandPayload {
     }
 }
 
-/// A command that deletes the detections whose retention period has passed.
-package struct ExpireDetections: CommandPayload {
-    package static var kind: UInt8 { 203 }
-
-    package init() {}
-    package func encode(into writer: inout ByteWriter) {}
-    package init(from reader: inout ByteReader) throws(DecodeError) {}
-
+extension ExpireDetections {
     package var scopes: [ByteString] { ["detections"] }
     package var isAllowedOnLowDisk: Bool { true }
 
@@ -119,27 +76,7 @@ package struct ExpireDetections: CommandPayload {
     }
 }
 
-/// A command that stores a user's baseline for anomaly detection, or deletes it if the content is
-/// empty.
-package struct SetBaseline: CommandPayload {
-    package static var kind: UInt8 { 204 }
-    package var userID: UserID
-    package var content: [UInt8]
-
-    package init(userID: UserID, content: [UInt8]) {
-        (self.userID, self.content) = (userID, content)
-    }
-
-    package func encode(into writer: inout ByteWriter) {
-        writer.string(userID)
-        writer.blob(content)
-    }
-
-    package init(from reader: inout ByteReader) throws(DecodeError) {
-        userID = try reader.string()
-        content = Array(try reader.blob())
-    }
-
+extension SetBaseline {
     package var scopes: [ByteString] { [ByteString(userID)] }
 
     package func decide(in decider: inout Decider, _ context: DecisionContext) throws -> Decision {

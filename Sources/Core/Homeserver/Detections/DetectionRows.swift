@@ -3,8 +3,7 @@ package import MatrixModel
 package import Primitives
 package import Projections
 
-/// A stored detection in the control partition.
-package struct DetectionRow: Row {
+extension DetectionRow {
     /// The maximum number of stored detections.
     package static let countMax = 1_000
     /// The maximum number of stored detections of one kind that one network or account has caused.
@@ -12,64 +11,10 @@ package struct DetectionRow: Row {
     /// The time after its end at which a detection is deleted.
     package static let keptMilliseconds = 30 * millisecondsPerDay
 
-    package var id: ByteString
-    package var kind: DetectionKind
-    package var response: DetectionResponse
-    /// Keyed hashes of the detection's subject and origin, which the leader can compare without
-    /// decrypting the row.
-    package var subjectHash: UInt64
-    package var originHash: UInt64
-    package var detectedAt: WallTime
-    package var endsAt: WallTime
-    package var isDismissed: Bool
-    /// The encrypted `Detection`.
-    package var ciphertext: [UInt8]
-
-    package init(
-        id: ByteString,
-        kind: DetectionKind,
-        response: DetectionResponse,
-        subjectHash: UInt64,
-        originHash: UInt64,
-        detectedAt: WallTime,
-        endsAt: WallTime,
-        isDismissed: Bool = false,
-        ciphertext: [UInt8] = []
-    ) {
-        (self.id, self.kind, self.response) = (id, kind, response)
-        (self.subjectHash, self.originHash) = (subjectHash, originHash)
-        (self.detectedAt, self.endsAt) = (detectedAt, endsAt)
-        (self.isDismissed, self.ciphertext) = (isDismissed, ciphertext)
-    }
-
     package func isOpen(at now: WallTime) -> Bool { !isDismissed && endsAt > now }
 
     package func isExpired(at now: WallTime) -> Bool {
         endsAt.adding(milliseconds: Self.keptMilliseconds) <= now
-    }
-
-    package func encode(into writer: inout ByteWriter) {
-        writer.string(id)
-        writer.u8(kind.rawValue)
-        writer.u8(response.rawValue)
-        writer.u64(subjectHash)
-        writer.u64(originHash)
-        writer.varint(detectedAt)
-        writer.varint(endsAt)
-        writer.bool(isDismissed)
-        writer.blob(ciphertext)
-    }
-
-    package init(from reader: inout ByteReader) throws(DecodeError) {
-        id = try reader.string()
-        kind = try reader.enumeration()
-        response = try reader.enumeration()
-        subjectHash = try reader.u64()
-        originHash = try reader.u64()
-        detectedAt = try reader.wallTime()
-        endsAt = try reader.wallTime()
-        isDismissed = try reader.bool()
-        ciphertext = Array(try reader.blob())
     }
 }
 

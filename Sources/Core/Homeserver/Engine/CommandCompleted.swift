@@ -2,33 +2,8 @@ import KeyValue
 package import Primitives
 package import Projections
 
-/// A fact that stores the result of the command that produced this log entry, so that retries are
-/// idempotent.
-package struct CommandCompleted: FactPayload {
-    package static var kind: UInt8 { 80 }
+extension CommandCompleted {
     package var restoreRule: RestoreRule { .undo }
-    package var command: CommandID
-    package var expiresAt: WallTime
-    package var result: [UInt8]
-
-    package init(command: CommandID, expiresAt: WallTime, result: [UInt8]) {
-        self.command = command
-        self.expiresAt = expiresAt
-        self.result = result
-    }
-
-    package func encode(into writer: inout ByteWriter) {
-        writer.u64(command.high)
-        writer.u64(command.low)
-        writer.varint(expiresAt)
-        writer.blob(result)
-    }
-
-    package init(from reader: inout ByteReader) throws(DecodeError) {
-        command = CommandID(high: try reader.u64(), low: try reader.u64())
-        expiresAt = try reader.wallTime()
-        result = Array(try reader.blob())
-    }
 
     package func apply(
         into rows: inout Projector,
@@ -39,24 +14,6 @@ package struct CommandCompleted: FactPayload {
             CommandResultRow(expiresAt: expiresAt, result: result)
         )
         rows.completedCommands.append(command)
-    }
-}
-
-/// The stored result of an earlier command, which a retry receives until the row expires.
-package struct CommandResultRow: Row {
-    package var expiresAt: WallTime
-    package var result: [UInt8]
-    package init(expiresAt: WallTime, result: [UInt8]) {
-        self.expiresAt = expiresAt
-        self.result = result
-    }
-    package func encode(into writer: inout ByteWriter) {
-        writer.varint(expiresAt)
-        writer.blob(result)
-    }
-    package init(from reader: inout ByteReader) throws(DecodeError) {
-        expiresAt = try reader.wallTime()
-        result = Array(try reader.blob())
     }
 }
 

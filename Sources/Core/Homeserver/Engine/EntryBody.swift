@@ -41,3 +41,12 @@ package enum EntryBody {
         return try? reader.u8()
     }
 }
+
+extension ByteWriter {
+    /// Writes facts as a blob that contains an entry's body.
+    mutating func entryBody(_ facts: [Fact]) { blob(EntryBody.encode(facts)) }
+}
+
+extension ByteReader {
+    mutating func entryBody() throws(DecodeError) -> [Fact] { try EntryBody.decode(try blob()) }
+}

@@ -2,7 +2,7 @@ package import MatrixModel
 
 /// The level of free disk space on a node, which determines the commands that its leaders still
 /// accept.
-package enum StorageSpace: Int, Sendable {
+package enum StorageSpace: UInt8, Sendable {
     case enough
     /// New data is rejected. Commands that free space or revoke access are still accepted.
     case low

@@ -1,17 +1,7 @@
-import AuditLog
 package import MatrixModel
 package import Primitives
 
-/// A wrapper that lets a step of an administrator's sign-in use the critical disk reserve.
-///
-/// The leader decides the command as if the space were only low. The gateway adds the wrapper,
-/// because the partition of an account does not store roles.
-package struct UsingReserve: CommandPayload {
-    package var action: Command.Action
-
-    package init(_ action: Command.Action) { self.action = action }
-
-    package static var kind: UInt8 { 81 }
+extension UsingReserve {
     package var requiredLevel: FeatureLevel { max(Self.introduced, action.requiredLevel) }
 
     package func encode(into writer: inout ByteWriter) {

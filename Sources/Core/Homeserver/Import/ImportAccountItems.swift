@@ -1,32 +1,8 @@
 import Encryption
-package import MatrixModel
+import MatrixModel
 package import Primitives
-import Projections
 
-/// A command that stores imported data of one account with its original times, IDs and versions.
-/// No quota applies.
-package struct ImportAccountItems: UserCommand {
-    package static var kind: UInt8 { 243 }
-
-    package var userID: UserID
-    /// The facts to append, with plaintext in their encrypted fields. If the first fact creates the
-    /// account, the leader assigns the key ID.
-    package var drafts: [Fact]
-
-    package init(of userID: UserID, drafts: [Fact]) {
-        (self.userID, self.drafts) = (userID, drafts)
-    }
-
-    package func encode(into writer: inout ByteWriter) {
-        writer.string(userID)
-        writer.blob(EntryBody.encode(drafts))
-    }
-
-    package init(from reader: inout ByteReader) throws(DecodeError) {
-        userID = try reader.string()
-        drafts = try EntryBody.decode(reader.blob())
-    }
-
+extension ImportAccountItems {
     package var scopes: [ByteString] { [ByteString(userID)] }
 
     package func decide(in decider: inout Decider, _ context: DecisionContext) throws -> Decision {

@@ -1,46 +1,8 @@
-package import MatrixModel
-import MatrixRules
+import MatrixModel
 package import Primitives
 import Projections
 
-/// A command that appends another server's events to a room, and creates the room if necessary.
-///
-/// The events keep their IDs and times. Neither the authorization rules nor quotas apply.
-package struct ImportEvents: CommandPayload {
-    package static var kind: UInt8 { 244 }
-
-    package var roomID: RoomID
-    package var version: RoomVersion
-    /// Up to `StreamPosition.eventsPerEntryMax` events that have their whole content in `clear`.
-    package var events: [StoredEvent] = []
-    /// Receipts for the events of earlier commands. The leader finds their positions.
-    package var receipts: [Receipt] = []
-    /// The aliases and the visibility in the directory, which count only for a new room.
-    package var aliases: [AliasConfirmed] = []
-    package var isPublic = false
-
-    package init(roomID: RoomID, version: RoomVersion) {
-        (self.roomID, self.version) = (roomID, version)
-    }
-
-    package func encode(into writer: inout ByteWriter) {
-        ReceiptsSet(roomID: roomID, receipts: receipts).encode(into: &writer)
-        writer.string(version.rawValue)
-        writer.varint(events.count)
-        for event in events { event.encode(into: &writer) }
-        writer.varint(aliases.count)
-        for alias in aliases { alias.encode(into: &writer) }
-        writer.bool(isPublic)
-    }
-
-    package init(from reader: inout ByteReader) throws(DecodeError) {
-        let set = try ReceiptsSet(from: &reader)
-        (roomID, receipts, version) = (set.roomID, set.receipts, try reader.roomVersion())
-        events = try reader.list(limit: StreamPosition.eventsPerEntryMax, StoredEvent.init(from:))
-        aliases = try reader.list(limit: Command.itemsMax, AliasConfirmed.init(from:))
-        isPublic = try reader.bool()
-    }
-
+extension ImportEvents {
     /// Event IDs are unique in the partition, so all rooms share one scope.
     package var scopes: [ByteString] { ["import"] }
 

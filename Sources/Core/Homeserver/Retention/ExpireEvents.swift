@@ -1,45 +1,10 @@
-package import MatrixModel
-import MatrixRules
+import MatrixModel
 package import Primitives
-import Projections
 
-/// A command that deletes the oldest expired messages of a room. `ExpiryPlanner` creates it.
-///
-/// The command has no effect if the room is under a legal hold or its lifetime has changed.
-package struct ExpireEvents: CommandPayload {
+extension ExpireEvents {
     /// The limits on the events that one command reads, which bound the scheduler's work.
     package static let eventsMax = 500
     private static let bytesMax = 1 << 20
-
-    package var roomID: RoomID
-    package var policy: RetentionPolicy
-    /// The lifetime in milliseconds that the room had chosen when `cutoff` was calculated.
-    package var lifetime: UInt64
-    /// The time before which events have expired.
-    package var cutoff: WallTime
-
-    package init(roomID: RoomID, policy: RetentionPolicy, lifetime: UInt64, cutoff: WallTime) {
-        self.roomID = roomID
-        self.policy = policy
-        self.lifetime = lifetime
-        self.cutoff = cutoff
-    }
-
-    package static var kind: UInt8 { 232 }
-
-    package func encode(into writer: inout ByteWriter) {
-        writer.string(roomID)
-        policy.encode(into: &writer)
-        writer.varint(lifetime)
-        writer.varint(cutoff)
-    }
-
-    package init(from reader: inout ByteReader) throws(DecodeError) {
-        roomID = try reader.string()
-        policy = try RetentionPolicy(from: &reader)
-        lifetime = try reader.varint()
-        cutoff = try reader.wallTime()
-    }
 
     package static var storesResult: Bool { false }
     package var scopes: [ByteString] { [SetLegalHold.scope(of: roomID)] }
@@ -77,38 +42,8 @@ package struct ExpireEvents: CommandPayload {
     }
 }
 
-/// A fact that deletes expired messages of a room.
-///
-/// State events stay, because authorization and history visibility need them.
-package struct EventsExpired: FactPayload {
-    package static var kind: UInt8 { 232 }
+extension EventsExpired {
     package var restoreRule: RestoreRule { .undo }
-    package var roomID: RoomID
-    /// The positions of the messages.
-    package var positions: [StreamPosition]
-    /// The position before which all messages have expired.
-    package var end: StreamPosition
-
-    package init(roomID: RoomID, positions: [StreamPosition], end: StreamPosition) {
-        self.roomID = roomID
-        self.positions = positions
-        self.end = end
-    }
-
-    package func encode(into writer: inout ByteWriter) {
-        writer.string(roomID)
-        writer.varint(positions.count)
-        for position in positions { writer.varint(position.raw) }
-        writer.varint(end.raw)
-    }
-
-    package init(from reader: inout ByteReader) throws(DecodeError) {
-        roomID = try reader.string()
-        positions = try reader.list(limit: EntryBody.factsMax) { reader throws(DecodeError) in
-            StreamPosition(try reader.varint())
-        }
-        end = StreamPosition(try reader.varint())
-    }
 
     package func apply(into rows: inout Projector, at place: FactPosition) throws {
         try apply(into: &rows, at: place, keepingThreads: false)

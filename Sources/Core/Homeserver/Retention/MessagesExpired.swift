@@ -1,66 +1,13 @@
-import MatrixModel
 package import Primitives
 package import Projections
 
-/// A fact that deletes expired messages of a room. Old logs have `EventsExpired` instead.
-///
-/// Messages can *expire early*, which means before earlier events of their room. The root of a
-/// thread only loses its content, and is deleted with its last reply.
-package struct MessagesExpired: FactPayload {
-    package static var kind: UInt8 { 235 }
+extension MessagesExpired {
     package var restoreRule: RestoreRule { .undo }
-    /// The messages. Those that expire early are last, ordered by timestamp.
-    package var expired: EventsExpired
-    /// The keys of the `EarlyExpiryRow`s that list only positions before `expired.end`.
-    package var obsolete: [LogIndex]
-
-    package init(_ expired: EventsExpired, obsolete: [LogIndex] = []) {
-        self.expired = expired
-        self.obsolete = obsolete
-    }
-
-    package func encode(into writer: inout ByteWriter) {
-        expired.encode(into: &writer)
-        writer.varint(obsolete.count)
-        for index in obsolete { writer.varint(index.raw) }
-    }
-
-    package init(from reader: inout ByteReader) throws(DecodeError) {
-        expired = try EventsExpired(from: &reader)
-        obsolete = try reader.list(limit: EntryBody.factsMax) { reader throws(DecodeError) in
-            LogIndex(try reader.varint())
-        }
-    }
 
     package func apply(into rows: inout Projector, at place: FactPosition) throws {
         guard let room = try rows.room(expired.roomID) else { return }
         for index in obsolete { rows.delete(rows.keys.earlyExpiry(room.number, index)) }
         try expired.apply(into: &rows, at: place, keepingThreads: true)
-    }
-}
-
-/// The messages that one log entry expired early. The search index reads it to remove their words.
-package struct EarlyExpiryRow: Row {
-    package var positions: [StreamPosition]
-    /// The timestamp of the last message, at which the next expiry continues.
-    package var reached: WallTime
-
-    package init(positions: [StreamPosition], reached: WallTime) {
-        self.positions = positions
-        self.reached = reached
-    }
-
-    package func encode(into writer: inout ByteWriter) {
-        writer.varint(positions.count)
-        for position in positions { writer.varint(position.raw) }
-        writer.varint(reached)
-    }
-
-    package init(from reader: inout ByteReader) throws(DecodeError) {
-        positions = try reader.list(limit: EntryBody.factsMax) { reader throws(DecodeError) in
-            StreamPosition(try reader.varint())
-        }
-        reached = try reader.wallTime()
     }
 }
 

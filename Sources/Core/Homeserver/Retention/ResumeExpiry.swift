@@ -2,15 +2,7 @@ import MatrixModel
 package import Primitives
 import Projections
 
-/// A command that ends the pause of expiry that a restore or the recovery of a region began.
-package struct ResumeExpiry: CommandPayload {
-    package init() {}
-
-    package static var kind: UInt8 { 231 }
-
-    package func encode(into writer: inout ByteWriter) {}
-    package init(from reader: inout ByteReader) throws(DecodeError) {}
-
+extension ResumeExpiry {
     package static var isUrgent: Bool { true }
     package var scopes: [ByteString] { ["nodes"] }
     package var isAllowedOnLowDisk: Bool { true }
@@ -26,17 +18,8 @@ package struct ResumeExpiry: CommandPayload {
     }
 }
 
-/// A fact of the control partition that pauses or resumes the expiry of messages and files.
-package struct ExpiryPauseSet: FactPayload {
-    package static var kind: UInt8 { 231 }
+extension ExpiryPauseSet {
     package var restoreRule: RestoreRule { .undo }
-    package var isPaused: Bool
-
-    package init(isPaused: Bool) { self.isPaused = isPaused }
-
-    package func encode(into writer: inout ByteWriter) { writer.bool(isPaused) }
-
-    package init(from reader: inout ByteReader) throws(DecodeError) { isPaused = try reader.bool() }
 
     package func apply(into rows: inout Projector, at place: FactPosition) throws {
         if isPaused {

@@ -1,32 +1,6 @@
-import MatrixModel
-package import Primitives
 package import Projections
 
-/// The server's policy for how long messages are kept. The control partition stores it.
-///
-/// All lifetimes are in milliseconds, and a nil lifetime means for ever.
-package struct RetentionPolicy: Row, Hashable {
-    /// The range to which the `max_lifetime` of a room's `m.room.retention` event is clamped.
-    package struct Bounds: Hashable, Sendable {
-        package var min: UInt64
-        package var max: UInt64?
-
-        package init(min: UInt64, max: UInt64?) {
-            self.min = min
-            self.max = max
-        }
-    }
-
-    /// The lifetime of messages in rooms that have no effective `m.room.retention` event.
-    package var defaultLifetime: UInt64?
-    /// The bounds for rooms. If they are nil, `m.room.retention` has no effect.
-    package var bounds: Bounds?
-
-    package init(defaultLifetime: UInt64? = nil, bounds: Bounds? = nil) {
-        self.defaultLifetime = defaultLifetime
-        self.bounds = bounds
-    }
-
+extension RetentionPolicy {
     /// Returns the lifetime of the messages in a room.
     ///
     /// - Parameter requested: The room's `max_lifetime`, or nil if it has none.
@@ -46,22 +20,6 @@ package struct RetentionPolicy: Row, Hashable {
     /// Returns the lifetime of the messages in a room whose `m.room.retention` event is `event`.
     package func lifetime(under event: StoredEvent?) -> UInt64? {
         lifetime(requested: RoomRetention.requestedLifetime(in: event?.clear))
-    }
-
-    package func encode(into writer: inout ByteWriter) {
-        writer.varint(defaultLifetime ?? 0)
-        writer.bool(bounds != nil)
-        guard let bounds else { return }
-        writer.varint(bounds.min)
-        writer.varint(bounds.max ?? 0)
-    }
-
-    package init(from reader: inout ByteReader) throws(DecodeError) {
-        let lifetime = try reader.varint()
-        defaultLifetime = lifetime == 0 ? nil : lifetime
-        guard try reader.bool() else { return }
-        let (lower, upper) = (try reader.varint(), try reader.varint())
-        bounds = Bounds(min: lower, max: upper == 0 ? nil : upper)
     }
 }
 

@@ -1,31 +1,7 @@
 import MatrixModel
 package import Primitives
-import Projections
 
-/// A command that replaces the retention policy.
-package struct SetRetentionPolicy: CommandPayload {
-    package var policy: RetentionPolicy
-    /// The policy that the caller read. Whether a change needs approval depends on it, so the
-    /// command is rejected if the policy has changed since.
-    package var previous: RetentionPolicy
-
-    package init(_ policy: RetentionPolicy, replacing previous: RetentionPolicy) {
-        self.policy = policy
-        self.previous = previous
-    }
-
-    package static var kind: UInt8 { 230 }
-
-    package func encode(into writer: inout ByteWriter) {
-        policy.encode(into: &writer)
-        previous.encode(into: &writer)
-    }
-
-    package init(from reader: inout ByteReader) throws(DecodeError) {
-        policy = try RetentionPolicy(from: &reader)
-        previous = try RetentionPolicy(from: &reader)
-    }
-
+extension SetRetentionPolicy {
     package static var isUrgent: Bool { true }
     package var scopes: [ByteString] { ["retention"] }
     package var isAllowedOnLowDisk: Bool { true }
@@ -42,19 +18,8 @@ package struct SetRetentionPolicy: CommandPayload {
     }
 }
 
-/// A fact that records a new retention policy.
-package struct RetentionPolicySet: FactPayload {
-    package static var kind: UInt8 { 230 }
+extension RetentionPolicySet {
     package var restoreRule: RestoreRule { .undo }
-    package var policy: RetentionPolicy
-
-    package init(_ policy: RetentionPolicy) { self.policy = policy }
-
-    package func encode(into writer: inout ByteWriter) { policy.encode(into: &writer) }
-
-    package init(from reader: inout ByteReader) throws(DecodeError) {
-        policy = try RetentionPolicy(from: &reader)
-    }
 
     package func apply(into rows: inout Projector, at place: FactPosition) throws {
         rows.put(rows.keys.retentionPolicy, policy)

@@ -1,39 +1,9 @@
 package import Primitives
 package import Projections
 
-/// A command that deletes command results and unused login tokens whose lifetime has ended.
-package struct SweepRows: CommandPayload {
+extension SweepRows {
     /// The maximum number of rows of each kind in one command.
     static let rowsMax = 1_000
-
-    package var commands: [CommandID]
-    package var loginTokenMACs: [[UInt8]]
-
-    package init(commands: [CommandID] = [], loginTokenMACs: [[UInt8]] = []) {
-        self.commands = commands
-        self.loginTokenMACs = loginTokenMACs
-    }
-
-    package static var kind: UInt8 { 233 }
-
-    package func encode(into writer: inout ByteWriter) {
-        writer.varint(commands.count)
-        for command in commands {
-            writer.u64(command.high)
-            writer.u64(command.low)
-        }
-        writer.varint(loginTokenMACs.count)
-        for mac in loginTokenMACs { writer.blob(mac) }
-    }
-
-    package init(from reader: inout ByteReader) throws(DecodeError) {
-        commands = try reader.list(limit: Self.rowsMax) { reader throws(DecodeError) in
-            CommandID(high: try reader.u64(), low: try reader.u64())
-        }
-        loginTokenMACs = try reader.list(limit: Self.rowsMax) { reader throws(DecodeError) in
-            Array(try reader.blob())
-        }
-    }
 
     package static var storesResult: Bool { false }
     /// No scope is needed, because the fact checks each row's expiry time.
@@ -45,30 +15,10 @@ package struct SweepRows: CommandPayload {
     }
 }
 
-/// A fact that deletes the listed command results and login tokens if they have expired.
-package struct RowsSwept: FactPayload {
-    package static var kind: UInt8 { 233 }
+extension RowsSwept {
     package var restoreRule: RestoreRule { .undo }
     /// The approximate size of a command result or a login token with its key.
     private static let rowBytes = 80
-
-    package var candidates: SweepRows
-    package var time: WallTime
-
-    package init(_ candidates: SweepRows, before time: WallTime) {
-        self.candidates = candidates
-        self.time = time
-    }
-
-    package func encode(into writer: inout ByteWriter) {
-        candidates.encode(into: &writer)
-        writer.varint(time)
-    }
-
-    package init(from reader: inout ByteReader) throws(DecodeError) {
-        candidates = try SweepRows(from: &reader)
-        time = try reader.wallTime()
-    }
 
     package func apply(into rows: inout Projector, at place: FactPosition) throws {
         var count = 0

@@ -67,7 +67,7 @@ package enum AccountNotice: String, Sendable {
         case .useRecoveryCode: (.recoveryCodeUsed, nil)
         case .addAppPassword(let password): (.appPasswordMade, password.name)
         case .removeAppPassword: (.appPasswordRemoved, nil)
-        case .link(let identity, _): (.accountLinked, identity.provider)
+        case .link(let identity), .linkByUser(let identity): (.accountLinked, identity.provider)
         case .unlink(let identity): (.accountUnlinked, identity.provider)
         case .useAuthenticator, .usePasskey, .useAppPassword, .setIdentityStatus, .approve: nil
         case .signOutDevices, .discardAppPassword: nil

@@ -103,7 +103,7 @@ extension AccountService {
             return
         }
         try await setMapping(identity, to: user)
-        try await change(.link(identity, byUser: byUser))
+        try await change(byUser ? .linkByUser(identity) : .link(identity))
     }
 
     package func unlink(

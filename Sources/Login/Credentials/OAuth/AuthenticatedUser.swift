@@ -1,43 +1,7 @@
 package import Encryption
-package import MatrixModel
 package import Primitives
 
-/// A user who has proved ownership of an account.
-package struct AuthenticatedUser: Sendable, Hashable {
-    package let userID: UserID
-    /// The account's password version at authentication. The authentication becomes invalid when
-    /// the version changes.
-    package let passwordVersion: UInt64
-    package let authenticatedAt: WallTime
-    /// Whether the user also presented a second factor, either here or at an external provider.
-    package var hasSecondFactor: Bool
-
-    package init(
-        userID: UserID,
-        passwordVersion: UInt64,
-        authenticatedAt: WallTime,
-        hasSecondFactor: Bool = false
-    ) {
-        self.userID = userID
-        self.passwordVersion = passwordVersion
-        self.authenticatedAt = authenticatedAt
-        self.hasSecondFactor = hasSecondFactor
-    }
-
-    func encode(into writer: inout ByteWriter) {
-        writer.string(userID)
-        writer.varint(passwordVersion)
-        writer.varint(authenticatedAt)
-        writer.bool(hasSecondFactor)
-    }
-
-    init(from reader: inout ByteReader) throws(DecodeError) {
-        userID = try reader.string()
-        passwordVersion = try reader.varint()
-        authenticatedAt = try reader.wallTime()
-        hasSecondFactor = try reader.bool()
-    }
-
+extension AuthenticatedUser {
     // MARK: In a browser that is logged in
 
     /// Encrypts the value as a browser session token.

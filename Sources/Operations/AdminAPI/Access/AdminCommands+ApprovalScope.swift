@@ -1,4 +1,3 @@
-import Accounts
 import AdminProtocol
 import Configuration
 import Encryption
@@ -33,16 +32,14 @@ extension AdminCommands {
         return isPublic ? .public : .private
     }
 
-    func roomsOpened(by roomID: RoomID) throws(AdminFailure) -> [String] {
+    func roomsOpened(by roomID: RoomID) throws -> [String] {
         let view = try waiting { try await gateway.reading.latestOfAll(.confirmedIfReachable) }
-        do { return try view.roomsOpened(by: roomID).map(\.raw) } catch {
-            throw failure(for: error)
-        }
+        return try view.roomsOpened(by: roomID).map(\.raw)
     }
 
     /// Validates the target of a request, and returns the effects that its arguments do not show.
     /// The approver sees them, and the approval applies only while they stay the same.
-    func consequences(of request: AdminRequest) throws(AdminFailure) -> [String] {
+    func consequences(of request: AdminRequest) throws -> [String] {
         let arguments = request.arguments
         if request.matches(\.reportRedact), let id = arguments["id"]?.string {
             let (room, event) = try reportedEvent(id)
@@ -98,7 +95,7 @@ extension AdminCommands {
 
     /// Returns the room to which a new secret lets the caller post, unless the caller added the
     /// webhook and has therefore had its secret.
-    private func webhookRoom(_ request: AdminRequest) throws(AdminFailure) -> RoomID? {
+    private func webhookRoom(_ request: AdminRequest) throws -> RoomID? {
         guard let name = request.arguments["name"]?.string else { return nil }
         let caller = request.caller?.integrationOwner
         return try waiting { () -> RoomID? in

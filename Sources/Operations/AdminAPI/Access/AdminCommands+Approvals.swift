@@ -64,9 +64,9 @@ extension AdminCommands {
         for request: AdminRequest,
         _ rule: CommandRule,
         _ event: AuditEvent
-    ) throws(AdminFailure) -> CommandApproval {
+    ) throws -> CommandApproval {
         var found: [String] = []
-        _ = try audited(event, isAtomic: true) { () throws(AdminFailure) in
+        _ = try audited(event, isAtomic: true) {
             found = try consequences(of: request)
             return .null
         }
@@ -79,7 +79,7 @@ extension AdminCommands {
         _ command: CommandApproval,
         of request: AdminRequest,
         in event: inout AuditEvent
-    ) throws(AdminFailure) -> Bool {
+    ) throws -> Bool {
         let roles = roles(request.caller)
         let used = try waiting { try await roles.useApproval(command.purpose, of: command.subject) }
         guard let used else { return false }
@@ -95,11 +95,11 @@ extension AdminCommands {
         _ request: AdminRequest,
         _ rule: CommandRule,
         _ command: CommandApproval?
-    ) throws(AdminFailure) -> ApprovalResponse {
+    ) throws -> ApprovalResponse {
         let roles = roles(request.caller)
         if let command {
             guard !command.subject.raw.isEmpty else {
-                throw .badArgument("The command does not name its target.")
+                throw AdminFailure.badArgument("The command does not name its target.")
             }
             let pending = try waiting {
                 try await roles.request(command.purpose, of: command.subject)
@@ -114,7 +114,7 @@ extension AdminCommands {
         return try show(waiting { try await roles.requestErasure(user: name) }, roles)
     }
 
-    func listApprovals(by caller: AdminCaller) throws(AdminFailure) -> ApprovalListResponse {
+    func listApprovals(by caller: AdminCaller) throws -> ApprovalListResponse {
         let roles = roles(caller)
         let all = try waiting { try await roles.approvals() }
         return ApprovalListResponse(approvals: all.map(Self.response))
@@ -123,14 +123,14 @@ extension AdminCommands {
     func showApproval(
         _ request: IDRequest,
         by caller: AdminCaller
-    ) throws(AdminFailure) -> ApprovalResponse {
+    ) throws -> ApprovalResponse {
         try show(approval(request.id, by: caller), roles(caller))
     }
 
     func cancelApproval(
         _ request: IDRequest,
         by caller: AdminCaller
-    ) throws(AdminFailure) -> IDResponse {
+    ) throws -> IDResponse {
         let (roles, pending) = (roles(caller), try approval(request.id, by: caller))
         try waiting { try await roles.cancel(pending) }
         return IDResponse(id: pending.id, state: "cancelled")
@@ -141,7 +141,7 @@ extension AdminCommands {
         _ request: ApproveRequest,
         by caller: AdminCaller,
         _ progress: (JSONValue) -> Void
-    ) throws(AdminFailure) -> ApproveResponse {
+    ) throws -> ApproveResponse {
         let (roles, pending) = (roles(caller), try approval(request.id, by: caller))
         let approved = try waiting { try await roles.approve(pending, of: request.target) }
         var response = ApproveResponse(id: pending.id)
@@ -166,7 +166,7 @@ extension AdminCommands {
     private func approval(
         _ id: String,
         by caller: AdminCaller
-    ) throws(AdminFailure) -> PendingApproval {
+    ) throws -> PendingApproval {
         let roles = roles(caller)
         return try waiting { try await roles.approval(id) }
     }
@@ -174,7 +174,7 @@ extension AdminCommands {
     private func show(
         _ pending: PendingApproval,
         _ roles: RoleAdministration
-    ) throws(AdminFailure) -> ApprovalResponse {
+    ) throws -> ApprovalResponse {
         let row = pending.row
         var response = Self.response(for: pending)
         guard !row.isApproved, let requester = row.requester else {

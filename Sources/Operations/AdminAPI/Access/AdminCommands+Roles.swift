@@ -67,9 +67,9 @@ extension AdminCommands {
     func authorize(
         _ request: AdminRequest,
         _ rule: CommandRule
-    ) throws(AdminFailure) -> CommandAuthorization {
+    ) throws -> CommandAuthorization {
         guard request.caller?.serviceToken == nil || rule.admitsServiceTokens else {
-            throw .denied(
+            throw AdminFailure.denied(
                 "A service token cannot approve requests or create tokens. Use `warbler login`."
             )
         }
@@ -99,22 +99,22 @@ extension AdminCommands {
     func assignRole(
         _ request: RoleAssignRequest,
         by caller: AdminCaller
-    ) throws(AdminFailure) -> RoleResponse {
+    ) throws -> RoleResponse {
         let (roles, name) = (roles(caller), request.name)
         let role = try role(named: request.role)
         return Self.response(for: try waiting { try await roles.assign(role, to: name) })
     }
 
     /// Parses a `role` argument. Returns nil for `groups`.
-    private func role(named name: String) throws(AdminFailure) -> Role? {
+    private func role(named name: String) throws -> Role? {
         guard Role.highest(named: name) != nil else {
             let names = Role.allCases.map(\.name).joined(separator: ", ")
-            throw .badArgument("Unknown role. Use one of: \(names), groups.")
+            throw AdminFailure.badArgument("Unknown role. Use one of: \(names), groups.")
         }
         return Role(name: name)
     }
 
-    func listRoles() throws(AdminFailure) -> RoleListResponse {
+    func listRoles() throws -> RoleListResponse {
         let holders = try waiting { [gateway] in
             try await RoleDirectory(gateway).holders { $0 != .user }
         }
@@ -135,13 +135,13 @@ extension AdminCommands {
     func explainAccess(
         _ request: AccessExplainRequest,
         by caller: AdminCaller
-    ) throws(AdminFailure) -> AccessExplainResponse {
+    ) throws -> AccessExplainResponse {
         let (roles, userName, name) = (
             roles(caller), request.user, request.permission
         )
         guard let action = AccessAction(rawValue: name) ?? CommandRule.all[name]?.action else {
             let names = AccessAction.allCases.map(\.rawValue).joined(separator: ", ")
-            throw .badArgument(
+            throw AdminFailure.badArgument(
                 """
                 Unknown command or permission. Specify a command, such as `user lock`, or one of: \
                 \(names).

@@ -1,7 +1,5 @@
-import AdminProtocol
 import DataRemoval
 import Dispatch
-import GatewayCore
 import Homeserver
 import MatrixModel
 import MultiRaft
@@ -24,7 +22,7 @@ extension AdminCommands {
     func trackingErasure<Result: Sendable>(
         _ progress: (JSONValue) -> Void,
         _ body: @escaping @Sendable () async throws -> Result
-    ) throws(AdminFailure) -> (erasure: Erasure, result: Result)? {
+    ) throws -> (erasure: Erasure, result: Result)? {
         let progressed = DispatchSemaphore(value: 0)
         let steps = Mutex<[KeyRingLoop<RocksKeyValueStore>.Step]>([])
         let observer = keyRings.thread.addObserver { step in
@@ -42,7 +40,7 @@ extension AdminCommands {
         progress(["erasure": "destroyed"])
         let deadline = DispatchTime.now() + .seconds(Self.erasureWaitSeconds)
         while true {
-            let erasure = try reading { try keyRings.erasure() }
+            let erasure = try keyRings.erasure()
             guard !erasure.isFinal, progressed.wait(timeout: deadline) == .success else {
                 return (erasure, result)
             }

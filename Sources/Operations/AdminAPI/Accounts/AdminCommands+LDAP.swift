@@ -10,7 +10,7 @@ extension AdminCommands {
     ///
     /// - Parameter isConfirmed: Whether to lock all accounts that LDAP no longer admits, regardless
     ///   of their number.
-    func syncLDAP(isConfirmed: Bool) throws(AdminFailure) -> LDAPResponse {
+    func syncLDAP(isConfirmed: Bool) throws -> LDAPResponse {
         guard let providerSync else {
             throw AdminFailure(
                 code: "M_NOT_FOUND",
@@ -35,8 +35,6 @@ extension AdminCommands {
             return response
         } catch let failure as LDAPFailure {
             throw AdminFailure(.ldapUnreachable, "\(failure)")
-        } catch {
-            throw AdminFailure(.adminUnknown, "\(error)")
         }
     }
 }

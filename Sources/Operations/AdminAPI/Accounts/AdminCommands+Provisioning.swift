@@ -16,10 +16,10 @@ extension AdminCommands {
     func editUser(
         _ request: UserEditRequest,
         by caller: AdminCaller
-    ) throws(AdminFailure) -> UserEditResponse {
+    ) throws -> UserEditResponse {
         let kind = try AccountKind.parse(request.kind, expires: request.expires)
         guard request.displayName != nil || request.email != nil || kind != nil else {
-            throw .badArgument(
+            throw AdminFailure.badArgument(
                 "Specify a display name, an email address, a kind or an expiry date."
             )
         }
@@ -47,7 +47,7 @@ extension AdminCommands {
         _ request: UserImportRequest,
         by caller: AdminCaller,
         _ progress: (JSONValue) -> Void
-    ) throws(AdminFailure) -> UserImportResponse {
+    ) throws -> UserImportResponse {
         let allowed = Set((request.signInChanges ?? []).map { UserID(trusted: $0) })
         let (planned, skipped) = try plan(request, allowing: allowed, by: caller, progress)
         var memberships: [UserID: [String]] = [:]
@@ -71,7 +71,7 @@ extension AdminCommands {
         response.signInChanges = recovered.isEmpty ? nil : recovered
         guard !request.dryRun else { return response }
         let provisioning = AccountProvisioning(as: roles(caller))
-        do throws(AdminFailure) {
+        do {
             _ = try inBatches(pending, name: \.row.details.name, step: "importing", progress) {
                 item in
                 let mayRecover = item.change.isRecovery && allowed.contains(item.change.userID)
@@ -79,6 +79,7 @@ extension AdminCommands {
             }
             try waiting { try await groups.apply(assignment) }
         } catch {
+            let error = failure(for: error)
             let advice = "\nThe import is incomplete. Import the same file again to complete it."
             throw AdminFailure(code: error.code, message: error.message + advice)
         }
@@ -94,7 +95,7 @@ extension AdminCommands {
         allowing allowed: Set<UserID>,
         by caller: AdminCaller,
         _ progress: (JSONValue) -> Void
-    ) throws(AdminFailure) -> (
+    ) throws -> (
         changes: [(row: UserFile.Row, change: AccountChange)], skipped: [String]
     ) {
         let accounts = AccountAdministration(accountService)
@@ -174,11 +175,11 @@ extension AdminCommands {
         }
     }
 
-    func invitationMailer(language tag: String?) throws(AdminFailure) -> InvitationMailer {
+    func invitationMailer(language tag: String?) throws -> InvitationMailer {
         let language = tag.flatMap { PageLanguage(tag: $0) }
         guard tag == nil || language != nil else {
             let tags = PageLanguage.allCases.map(\.rawValue).joined(separator: ", ")
-            throw .badArgument("Specify one of these languages: \(tags).")
+            throw AdminFailure.badArgument("Specify one of these languages: \(tags).")
         }
         return InvitationMailer(accountService, language: language)
     }
@@ -187,7 +188,7 @@ extension AdminCommands {
         _ request: SignInLinksRequest,
         by caller: AdminCaller,
         _ progress: (JSONValue) -> Void
-    ) throws(AdminFailure) -> SignInLinksResponse {
+    ) throws -> SignInLinksResponse {
         let accounts = AccountAdministration(accountService)
         let candidates = try waiting { () -> [AccountView] in
             if let name = request.name { return [try await accounts.find(name)] }
@@ -208,7 +209,7 @@ extension AdminCommands {
                 }
             }
             guard request.name == nil || outcomes == [.queued] else {
-                throw .badArgument(
+                throw AdminFailure.badArgument(
                     "The account has no usable email address, is locked or is in use. See `warbler user show`."
                 )
             }
@@ -237,7 +238,7 @@ extension AdminCommands {
             )
         }.compactMap { $0 }
         guard request.name == nil || !links.isEmpty else {
-            throw .badArgument(
+            throw AdminFailure.badArgument(
                 "This account is not waiting for its first sign-in. Use `warbler user recover`."
             )
         }
@@ -251,7 +252,7 @@ extension AdminCommands {
         step: String,
         _ progress: (JSONValue) -> Void,
         _ body: @escaping @Sendable (Item) async throws -> Value
-    ) throws(AdminFailure) -> [Value] {
+    ) throws -> [Value] {
         // The accounts of one partition share their read barriers and their rounds of replication.
         let accounts = AccountAdministration(accountService)
         let homes = items.map { item in

@@ -9,12 +9,12 @@ import UnicodeText
 
 /// The commands that list and inspect accounts.
 extension AdminCommands {
-    func listUsers(_ request: UserListRequest) throws(AdminFailure) -> UserListResponse {
+    func listUsers(_ request: UserListRequest) throws -> UserListResponse {
         let paging = try Paging(search: request.search, after: request.after, limit: request.limit)
         let inactivity = try Paging.inactivity(days: request.inactiveDays)
         if let role = request.role, Role(name: role) == nil {
             let names = Role.allCases.map(\.name).joined(separator: ", ")
-            throw .badArgument("The argument `role` must be one of: \(names).")
+            throw AdminFailure.badArgument("The argument `role` must be one of: \(names).")
         }
         return try waiting { [gateway] in
             let groups = try await GroupAdministration(gateway).groupNamesByUser()
@@ -82,7 +82,7 @@ extension AdminCommands {
             && !account.factors().requiresSecondFactor
     }
 
-    func showUser(_ request: NameRequest, as role: Role) throws(AdminFailure) -> UserResponse {
+    func showUser(_ request: NameRequest, as role: Role) throws -> UserResponse {
         try waiting { [gateway] in
             let account = try await AccountAdministration(accountService).find(
                 request.name,

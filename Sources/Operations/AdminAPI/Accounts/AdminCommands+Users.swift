@@ -1,8 +1,5 @@
 import Accounts
 import AdminProtocol
-import ClusterService
-import Configuration
-import Encryption
 import GatewayCore
 import Homeserver
 import KeyFiles
@@ -22,51 +19,19 @@ extension AdminCommands {
         AccountAdministration(as: roles(caller))
     }
 
-    /// Blocks until an asynchronous gateway operation finishes, and converts its error to an
-    /// `AdminFailure`.
-    func waiting<Value: Sendable>(
-        _ body: @escaping @Sendable () async throws -> Value
-    ) throws(AdminFailure) -> Value {
-        do { return try gateway.waiting(body) } catch { throw failure(for: error) }
-    }
-
-    /// Converts an error of the gateway.
-    func failure(for error: any Error) -> AdminFailure {
-        switch error {
-        case let refusal as PermissionDenied: return .denied(refusal.reason)
-        case NodeError.unconfirmed where !health.lacksQuorum && !node.unreachablePartitions.isEmpty:
-            return AdminFailure(
-                .clusterQuorum,
-                "This command needs a region that this node cannot reach. Run `warbler cluster "
-                    + "status`, and repeat the command when the network has been repaired."
-            )
-        case NodeError.unconfirmed: return Health.withoutQuorum
-        case let error as MatrixError:
-            // Without a quorum, the usual advice to try again would not help.
-            let lacksQuorum = error.status == 503 && health.lacksQuorum
-            guard !lacksQuorum else { return Health.withoutQuorum }
-            let isFull = error == MatrixError.storageFull
-            return AdminFailure(
-                code: isFull ? ErrorCode.diskLow.rawValue : error.code.rawValue,
-                message: error.message
-            )
-        default: return AdminFailure(.adminUnknown, "\(error)")
-        }
-    }
-
     /// Submits a command to a partition through the same path as a client request, and waits for
     /// the result.
     func submit(
         _ action: Command.Action,
         to partition: PartitionID
-    ) throws(AdminFailure) -> CommandResult {
+    ) throws -> CommandResult {
         try waiting { [gateway] in try await gateway.perform(action, in: partition) }
     }
 
     func createUser(
         _ request: UserCreateRequest,
         by caller: AdminCaller
-    ) throws(AdminFailure) -> AccountResponse {
+    ) throws -> AccountResponse {
         let name = request.name
         let password = try password(request.password, generate: request.generatePassword)
         let displayName = request.displayName == "" ? nil : request.displayName
@@ -92,11 +57,11 @@ extension AdminCommands {
         )
     }
 
-    private func initialRole(_ name: String?, isOwner: Bool) throws(AdminFailure) -> Role {
+    private func initialRole(_ name: String?, isOwner: Bool) throws -> Role {
         guard let name else { return isOwner ? .owner : .user }
         guard let role = Role(name: name), !isOwner else {
             let names = Role.allCases.map(\.name).joined(separator: ", ")
-            throw .badArgument("Specify exactly one of these roles: \(names).")
+            throw AdminFailure.badArgument("Specify exactly one of these roles: \(names).")
         }
         return role
     }
@@ -104,7 +69,7 @@ extension AdminCommands {
     func resetPassword(
         _ request: PasswordResetRequest,
         by caller: AdminCaller
-    ) throws(AdminFailure) -> AccountResponse {
+    ) throws -> AccountResponse {
         let name = request.name
         try checkReset(of: name, by: caller)
         let password = try password(request.password, generate: request.generatePassword)
@@ -117,7 +82,7 @@ extension AdminCommands {
         )
     }
 
-    private func checkReset(of name: String, by caller: AdminCaller) throws(AdminFailure) {
+    private func checkReset(of name: String, by caller: AdminCaller) throws {
         try waiting { [accounts] in
             try await accounts.checkReset(
                 of: name,
@@ -127,7 +92,7 @@ extension AdminCommands {
         }
     }
 
-    func logOut(_ request: UserLogoutRequest) throws(AdminFailure) -> UserLogoutResponse {
+    func logOut(_ request: UserLogoutRequest) throws -> UserLogoutResponse {
         let (user, count) = try waiting { [accounts] in
             try await accounts.logOut(
                 request.name,
@@ -141,7 +106,7 @@ extension AdminCommands {
         _ request: UserDeactivateRequest,
         by caller: AdminCaller,
         _ progress: (JSONValue) -> Void
-    ) throws(AdminFailure) -> DeactivationResponse {
+    ) throws -> DeactivationResponse {
         let name = request.name
         func listingRooms(_ response: DeactivationResponse) -> DeactivationResponse {
             var response = response
@@ -169,7 +134,7 @@ extension AdminCommands {
         return listingRooms(response)
     }
 
-    func reactivate(_ request: NameRequest) throws(AdminFailure) -> AccountResponse {
+    func reactivate(_ request: NameRequest) throws -> AccountResponse {
         let user = try waiting { [accounts] in try await accounts.reactivate(request.name) }
         return AccountResponse(userID: user)
     }
@@ -177,7 +142,7 @@ extension AdminCommands {
     func invite(
         _ request: UserInviteRequest,
         by caller: AdminCaller
-    ) throws(AdminFailure) -> InvitationResponse {
+    ) throws -> InvitationResponse {
         let name = request.name
         let role = try initialRole(request.role, isOwner: request.admin)
         let kind = try AccountKind.parse(request.kind, expires: request.expires)
@@ -217,7 +182,7 @@ extension AdminCommands {
         return response
     }
 
-    func listInvitations() throws(AdminFailure) -> InvitationListResponse {
+    func listInvitations() throws -> InvitationListResponse {
         let all = try waiting { [accounts] in try await accounts.invitations() }
         return InvitationListResponse(
             invitations: all.map {
@@ -233,7 +198,7 @@ extension AdminCommands {
         )
     }
 
-    func revokeInvitation(_ request: NameRequest) throws(AdminFailure) -> IDResponse {
+    func revokeInvitation(_ request: NameRequest) throws -> IDResponse {
         let user = try waiting { [accounts] in try await accounts.revokeInvitation(request.name) }
         return IDResponse(id: user.raw, state: "revoked")
     }
@@ -241,7 +206,7 @@ extension AdminCommands {
     func suspend(
         _ request: NameRequest,
         _ isSuspended: Bool
-    ) throws(AdminFailure) -> UserSuspensionResponse {
+    ) throws -> UserSuspensionResponse {
         let account = try waiting { [accounts] in
             try await accounts.suspend(request.name, isSuspended)
         }
@@ -252,7 +217,7 @@ extension AdminCommands {
         _ kind: ResetLink.Kind,
         _ request: NameRequest,
         by caller: AdminCaller
-    ) throws(AdminFailure) -> ResetLinkResponse {
+    ) throws -> ResetLinkResponse {
         let link = try waiting { [roles = roles(caller)] in
             try await ResetLinks(roles.accounts).create(
                 kind,
@@ -267,7 +232,7 @@ extension AdminCommands {
     func recoverAccount(
         _ request: NameRequest,
         by caller: AdminCaller
-    ) throws(AdminFailure) -> AccountRecoveryResponse {
+    ) throws -> AccountRecoveryResponse {
         let name = request.name
         try checkReset(of: name, by: caller)
         if let link = try waiting({ [accounts = administration(by: caller)] in
@@ -297,12 +262,10 @@ extension AdminCommands {
         _ request: NameRequest,
         _ isLocked: Bool,
         isLocal: Bool
-    ) throws(AdminFailure) -> UserLockResponse {
+    ) throws -> UserLockResponse {
         let name = request.name
         if isLocal || !isLocked {
-            do { try localLocks.setLocked(isLocked, for: accounts.userID(name)) } catch {
-                throw failure(for: error)
-            }
+            try localLocks.setLocked(isLocked, for: accounts.userID(name))
         }
         let account = try waiting { [accounts] in
             try await isLocal
@@ -328,7 +291,7 @@ extension AdminCommands {
         _ request: UserLinkRequest,
         _ isLinked: Bool,
         by caller: AdminCaller
-    ) throws(AdminFailure) -> UserLinkResponse {
+    ) throws -> UserLinkResponse {
         let name = request.name
         let provider = request.provider
         let subject = request.subject
@@ -345,9 +308,9 @@ extension AdminCommands {
 
     // MARK: Passwords
 
-    private func password(_ given: String?, generate: Bool) throws(AdminFailure) -> String {
+    private func password(_ given: String?, generate: Bool) throws -> String {
         if generate { return generatedPassword() }
-        guard let given, !given.isEmpty else { throw .missingArgument("password") }
+        guard let given, !given.isEmpty else { throw AdminFailure.missingArgument("password") }
         return given
     }
 

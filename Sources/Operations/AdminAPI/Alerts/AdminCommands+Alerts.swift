@@ -67,7 +67,7 @@ extension AdminCommands {
         return AlertSilenceResponse(key, until: nil)
     }
 
-    private func changeSilence(_ change: SilenceAlert) throws(AdminFailure) {
+    private func changeSilence(_ change: SilenceAlert) throws {
         _ = try submit(.silenceAlert(change), to: .control)
         // `alert.list` reads the local replica, which must contain the change.
         try waiting { [node] in try await node.readBarrier([.control]) }
@@ -77,13 +77,15 @@ extension AdminCommands {
         _ name: String,
         _ target: String?,
         _ role: Role
-    ) throws(AdminFailure) -> AlertKey {
+    ) throws -> AlertKey {
         guard let kind = AlertKind(rawValue: name) else {
             let names = AlertKind.allCases.map(\.rawValue).joined(separator: ", ")
-            throw .badArgument("The kind of the alert must be one of \(names).")
+            throw AdminFailure.badArgument("The kind of the alert must be one of \(names).")
         }
         guard kind != .detection || role.has(.manageSecurity) else {
-            throw .denied("A silence for detections requires the permission security.manage.")
+            throw AdminFailure.denied(
+                "A silence for detections requires the permission security.manage."
+            )
         }
         return AlertKey(kind, ByteString(target ?? ""))
     }

@@ -13,7 +13,7 @@ import Queries
 extension AdminCommands {
     /// Returns the audit partition, or the partition that queues its entries in a region that is
     /// cut off. Returns nil if this node of a multi-region cluster reaches no quorum.
-    func reachableAuditPartition() throws(AdminFailure) -> PartitionID? {
+    func reachableAuditPartition() throws -> PartitionID? {
         try waiting { [gateway] in await gateway.reading.probeQuorums() }
         return localLocks.isIsolated ? nil : gateway.commands.auditQueue ?? .audit
     }
@@ -28,14 +28,15 @@ extension AdminCommands {
         _ event: AuditEvent,
         isAtomic: Bool,
         in partition: PartitionID = .audit,
-        _ body: () throws(AdminFailure) -> JSONValue
-    ) throws(AdminFailure) -> JSONValue {
+        _ body: () throws -> JSONValue
+    ) throws -> JSONValue {
         let recordsStart = !isAtomic
         if recordsStart { try record(event.with(.begun), in: partition) }
         let result = AuditScope.recording(event) { Result(catching: body) }
         switch result {
         case .success: if recordsStart { recordOutcome(event, in: partition) }
-        case .failure(let failure):
+        case .failure(let error):
+            let failure = failure(for: error)
             let failed = event.with(
                 failure.isDenial ? .refused : .failed,
                 [AuditDetail("code", failure.code)]
@@ -51,7 +52,7 @@ extension AdminCommands {
 
     func recordRefusal(of event: AuditEvent) { recordAttempt(event.with(.refused), in: .audit) }
 
-    private func record(_ event: AuditEvent, in partition: PartitionID) throws(AdminFailure) {
+    private func record(_ event: AuditEvent, in partition: PartitionID) throws {
         do {
             try waiting { [gateway] in try await gateway.commands.record([event], in: partition) }
         } catch {

@@ -6,10 +6,8 @@ import Configuration
 import Dispatch
 import Homeserver
 import MultiRaft
-import Partitions
 import Platform
 import Primitives
-import Projections
 
 /// The commands that show and change the backup window.
 extension AdminCommands {
@@ -17,18 +15,18 @@ extension AdminCommands {
     private static var removalSlackMin: Int { 20 }
 
     /// Returns the backup window, including any change that another node has acknowledged.
-    private func latestBackupWindow() throws(AdminFailure) -> BackupWindow {
+    private func latestBackupWindow() throws -> BackupWindow {
         try waiting { [node] in try await node.readBarrier([.control]) }
         return try backupWindow()
     }
 
-    func backupWindow() throws(AdminFailure) -> BackupWindow {
-        try reading { try source.backupWindow(daySeconds: configuration.testing.backupDaySeconds) }
+    func backupWindow() throws -> BackupWindow {
+        try source.backupWindow(daySeconds: configuration.testing.backupDaySeconds)
     }
 
     /// Returns the shorter window that is waiting to take effect, if any.
-    func scheduledBackupWindow() throws(AdminFailure) -> ScheduledBackupWindow? {
-        let row = try reading { try node.view().reader(.control).scheduledBackupWindow() }
+    func scheduledBackupWindow() throws -> ScheduledBackupWindow? {
+        let row = try node.view().reader(.control).scheduledBackupWindow()
         guard let row, row.shortenedAt > source.clusterTime ?? .now else { return nil }
         let time = Int64(clamping: row.shortenedAt.milliseconds)
         return ScheduledBackupWindow(days: Int64(row.days), effectiveAt: time)
@@ -64,10 +62,10 @@ extension AdminCommands {
     /// Returns what a new backup window would delete, without changing anything.
     func previewBackupWindow(
         _ request: BackupKeepRequest
-    ) throws(AdminFailure) -> BackupKeepResponse {
+    ) throws -> BackupKeepResponse {
         let (old, now) = (try latestBackupWindow(), source.clusterTime ?? .now)
         let window = BackupWindow(days: try request.validDays(), day: old.day, shortenedAt: now)
-        let (plans, beginning) = (try backupPlans(), try reading { try source.beginning() })
+        let (plans, beginning) = (try backupPlans(), try source.beginning())
         let deadline = DispatchTime.now() + .seconds(Self.checkTimeoutSeconds)
         let checks = plans.map {
             startCheck(of: $0.target, $0.plan, deadline: deadline, withSizes: true)
@@ -103,7 +101,7 @@ extension AdminCommands {
         return response
     }
 
-    func setBackupWindow(_ request: BackupKeepRequest) throws(AdminFailure) -> BackupKeepResponse {
+    func setBackupWindow(_ request: BackupKeepRequest) throws -> BackupKeepResponse {
         let days = try request.validDays()
         if request.shorten {
             let change = ShortenBackupWindow(days: days, delayMilliseconds: shorteningDelay)
@@ -124,9 +122,9 @@ extension AdminCommands {
 }
 
 extension BackupKeepRequest {
-    fileprivate func validDays() throws(AdminFailure) -> UInt64 {
+    fileprivate func validDays() throws -> UInt64 {
         guard let days = UInt64(exactly: days), BackupWindowRow.allowedDays.contains(days) else {
-            throw .badArgument("The backup window must be 1 to 36,500 days long.")
+            throw AdminFailure.badArgument("The backup window must be 1 to 36,500 days long.")
         }
         return days
     }

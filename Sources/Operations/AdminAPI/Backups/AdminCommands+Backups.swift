@@ -8,10 +8,8 @@ import Glibc
 import Homeserver
 import KeyFiles
 import MultiRaft
-import Partitions
 import Platform
 import Primitives
-import Projections
 
 /// The commands for continuous backups.
 extension AdminCommands {
@@ -26,14 +24,14 @@ extension AdminCommands {
             + "empty target."
     }
 
-    func backupPlans() throws(AdminFailure) -> [(target: String, plan: BackupPlan)] {
-        try reading { try node.view().reader(.control).backupPlans() }
+    func backupPlans() throws -> [(target: String, plan: BackupPlan)] {
+        try node.view().reader(.control).backupPlans()
     }
 
     /// Returns the backup keys once this node has applied every rotation.
-    func currentBackupKeys() throws(AdminFailure) -> BackupKeys {
+    func currentBackupKeys() throws -> BackupKeys {
         try waiting { [node] in try await node.readBarrier([.keys]) }
-        return try reading { try source.backupKeys }
+        return try source.backupKeys
     }
 
     /// Throws unless a target's name is valid and all nodes can use its rclone settings.
@@ -42,12 +40,12 @@ extension AdminCommands {
         access: String,
         of purpose: String,
         _ code: ErrorCode
-    ) throws(AdminFailure) {
+    ) throws {
         guard name.hasPrefix("/") || !access.isEmpty, name.utf8.count <= PATH_MAX,
             name.unicodeScalars.allSatisfy({ $0.value >= 0x20 }),
             !name.contains(where: \.isNewline)
         else {
-            throw .badArgument(
+            throw AdminFailure.badArgument(
                 "The \(purpose) must be an absolute path or an rclone remote (NAME:PATH), and "
                     + "must not contain control characters or exceed \(PATH_MAX) bytes."
             )
@@ -58,7 +56,7 @@ extension AdminCommands {
         }
     }
 
-    func startBackup(_ request: BackupStartRequest) throws(AdminFailure) -> BackupStartResponse {
+    func startBackup(_ request: BackupStartRequest) throws -> BackupStartResponse {
         let given = request.target
         // A caller without a recovery key omits the recipient, to find out whether it must create a
         // key.
@@ -71,11 +69,11 @@ extension AdminCommands {
             guard let recipient, known.plan.recipient == recipient.bytes else {
                 throw Self.recoveryKeyMismatch(known.target, known.plan.recipient)
             }
-            if try reading({ try keys.open(access: known.plan.access) }) != access {
+            if try keys.open(access: known.plan.access) != access {
                 // The credentials of the remote storage have changed.
                 let path = RecoveryFile.remote(of: known.target)?.path
                 guard path == RecoveryFile.remote(of: target)?.path else {
-                    throw .badArgument(
+                    throw AdminFailure.badArgument(
                         "\(target) is already a backup target with the name \(known.target). Use "
                             + "that name, or first run `warbler backup stop \(known.target)`."
                     )
@@ -128,7 +126,7 @@ extension AdminCommands {
         return try startResponse(for: target)
     }
 
-    private func startResponse(for target: String) throws(AdminFailure) -> BackupStartResponse {
+    private func startResponse(for target: String) throws -> BackupStartResponse {
         let status = try backupStatus()
         let isFirst = status.targets.contains { $0.restorableUntil == nil && $0.error == nil }
         let nextStep = "The first backup is in progress. Run `warbler backup status` to follow it."
@@ -162,7 +160,7 @@ extension AdminCommands {
     private func prepare(
         _ given: String,
         _ access: String
-    ) throws(AdminFailure) -> (target: String, id: [UInt8]) {
+    ) throws -> (target: String, id: [UInt8]) {
         do {
             let name = access.isEmpty ? try resolvingOwnLinks(given) : given
             let target = try source.open(name, access: access, fence: nil)
@@ -176,7 +174,7 @@ extension AdminCommands {
         }
     }
 
-    func stopBackup(_ request: BackupStopRequest) throws(AdminFailure) -> BackupStopResponse {
+    func stopBackup(_ request: BackupStopRequest) throws -> BackupStopResponse {
         let target = request.target
         guard try backupPlans().contains(where: { $0.target == target }) else {
             throw AdminFailure(
@@ -192,14 +190,14 @@ extension AdminCommands {
 
     /// Returns the backup status. It is read from the targets themselves, so any node can report
     /// it.
-    func backupStatus() throws(AdminFailure) -> BackupStatusResponse {
+    func backupStatus() throws -> BackupStatusResponse {
         let plans = try backupPlans()
-        let drills = try reading { try plans.map { try self.drills(of: $0.target, $0.plan) } }
+        let drills = try plans.map { try self.drills(of: $0.target, $0.plan) }
         // All targets share one deadline, so that several unresponsive targets delay the command
         // once.
         let deadline = DispatchTime.now() + .seconds(Self.checkTimeoutSeconds)
         let checks = plans.map { startCheck(of: $0.target, $0.plan, deadline: deadline) }
-        let (beginning, window) = (try reading { try source.beginning() }, try backupWindow())
+        let (beginning, window) = (try source.beginning(), try backupWindow())
         let results = checks.map { $0() }
         let rows = plans.indices.map { index in
             let found = results[index]
@@ -207,7 +205,7 @@ extension AdminCommands {
             target.historyStartsAt = found.newest?.historyStart(notBefore: beginning)
             return target
         }
-        let restored = try reading { try node.view().reader(.control).restorations().last }
+        let restored = try node.view().reader(.control).restorations().last
         let pause: String? =
             rows.allSatisfy { $0.newBaseBytes == nil }
             ? nil : "Stolen keys were replaced. The backup continues after a new base backup."
@@ -231,7 +229,7 @@ extension AdminCommands {
 
     /// Returns the backup status. If a target is unhealthy, it first waits for the next report of
     /// the node that writes the backup.
-    func nextBackupStatus() throws(AdminFailure) -> BackupStatusResponse {
+    func nextBackupStatus() throws -> BackupStatusResponse {
         let status = try backupStatus()
         if status.targets.allSatisfy(\.healthy) { return status }
         shipper.awaitReport(seconds: Self.checkTimeoutSeconds)

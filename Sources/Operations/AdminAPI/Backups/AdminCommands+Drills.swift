@@ -4,7 +4,6 @@ import BackupService
 import Homeserver
 import MatrixModel
 import MultiRaft
-import Partitions
 import Platform
 import Primitives
 import Projections
@@ -13,7 +12,7 @@ import Projections
 extension AdminCommands {
     private func plan(
         named name: String?
-    ) throws(AdminFailure) -> (
+    ) throws -> (
         target: String, plan: BackupPlan
     ) {
         let plans = try backupPlans()
@@ -39,7 +38,7 @@ extension AdminCommands {
     func drill(
         _ request: DrillRequest,
         _ progress: (JSONValue) -> Void
-    ) throws(AdminFailure) -> DrillResponse {
+    ) throws -> DrillResponse {
         let (target, plan) = try plan(named: request.target)
         let done: BackupDrill
         do { done = try drills.run(target, plan, progress) } catch {
@@ -56,7 +55,7 @@ extension AdminCommands {
 
     /// Records the result of a full restore with the recovery key, which the CLI performed in a
     /// separate directory.
-    func recordDrill(_ request: DrillResultRequest) throws(AdminFailure) -> DrillResponse {
+    func recordDrill(_ request: DrillResultRequest) throws -> DrillResponse {
         // If the source of the restore is a configured target, it identifies the target of the
         // drill.
         let restoreSource = request.source
@@ -79,7 +78,7 @@ extension AdminCommands {
     }
 
     /// Decrypts a sample of messages from every partition.
-    func sampleMessages() throws(AdminFailure) -> SampleResponse {
+    func sampleMessages() throws -> SampleResponse {
         do {
             let view = node.view()
             var sample = MessageSample()
@@ -161,12 +160,12 @@ extension AdminCommands {
         !drill.succeeded ? .failed : drill.firstSkippedPartition != 0 ? .partial : .passed
     }
 
-    func drillHistory() throws(AdminFailure) -> DrillHistoryResponse {
+    func drillHistory() throws -> DrillHistoryResponse {
         let rows = node.view().reader(.control)
         var history: [DrillHistoryResponse.Drill] = []
         for (target, _) in try backupPlans() {
             for kind in DrillKind.allCases {
-                history += try reading { try rows.backupDrills(kind, of: target) }.map { drill in
+                history += try rows.backupDrills(kind, of: target).map { drill in
                     DrillHistoryResponse.Drill(
                         beganAt: Int64(clamping: drill.beganAt.milliseconds),
                         target: target,
@@ -184,28 +183,26 @@ extension AdminCommands {
 
     // MARK: Signed report
 
-    func drillReport(_ request: DrillRequest) throws(AdminFailure) -> DrillReportResponse {
+    func drillReport(_ request: DrillRequest) throws -> DrillReportResponse {
         let (target, plan) = try plan(named: request.target)
-        return try reading {
-            let found = try drills(of: target, plan)
-            guard let last = found.last else {
-                throw AdminFailure(
-                    code: "M_NOT_FOUND",
-                    message:
-                        "No restore drill has completed for \(target) yet. The first "
-                        + "drill starts automatically after the first backup. To run a "
-                        + "drill now, use `warbler backup drill`."
-                )
-            }
-            let text = DrillReport(
-                serverName: node.serverName,
-                target: target,
-                last: last,
-                withRecoveryKey: found.withRecoveryKey
-            ).text
-            return DrillReportResponse(
-                report: try SignedReport.sign(text, by: source.backupKeys.signer)
+        let found = try drills(of: target, plan)
+        guard let last = found.last else {
+            throw AdminFailure(
+                code: "M_NOT_FOUND",
+                message:
+                    "No restore drill has completed for \(target) yet. The first "
+                    + "drill starts automatically after the first backup. To run a "
+                    + "drill now, use `warbler backup drill`."
             )
         }
+        let text = DrillReport(
+            serverName: node.serverName,
+            target: target,
+            last: last,
+            withRecoveryKey: found.withRecoveryKey
+        ).text
+        return DrillReportResponse(
+            report: try SignedReport.sign(text, by: source.backupKeys.signer)
+        )
     }
 }

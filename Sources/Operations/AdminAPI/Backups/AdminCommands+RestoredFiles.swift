@@ -4,7 +4,7 @@ import Primitives
 
 /// The command that controls the download of uploaded files after a restore.
 extension AdminCommands {
-    func fetchFiles(_ request: FetchFilesRequest) throws(AdminFailure) -> FetchFilesResponse {
+    func fetchFiles(_ request: FetchFilesRequest) throws -> FetchFilesResponse {
         let asOf = request.asOf.map { WallTime(milliseconds: UInt64(clamping: $0)) }
         let sources = request.sources.isEmpty ? nil : FileSources(request.sources, asOf: asOf)
         do { try source.fileRestorer?.replace(with: sources) } catch {

@@ -12,8 +12,8 @@ import Primitives
 extension AdminCommands {
     /// Returns the server name and the public signing key, which identify the cluster in a recovery
     /// file.
-    func showSigner() throws(AdminFailure) -> SignerResponse {
-        let keys = try reading { try source.backupKeys }
+    func showSigner() throws -> SignerResponse {
+        let keys = try source.backupKeys
         return SignerResponse(
             serverName: node.serverName,
             signer: hexadecimal(keys.anchor.bytes),
@@ -30,11 +30,11 @@ extension AdminCommands {
         _ request: SnapshotRequest,
         to outputFile: Int32?,
         _ progress: (JSONValue) -> Void
-    ) throws(AdminFailure) -> SnapshotResponse {
+    ) throws -> SnapshotResponse {
         let path = request.file
         let recipient = try recipient(from: request.recipient)
         guard let outputFile else {
-            throw .badArgument(
+            throw AdminFailure.badArgument(
                 "The request contains no open file for the snapshot. Check that `warbler` and the "
                     + "node have the same version."
             )
@@ -106,7 +106,7 @@ extension AdminCommands {
         } catch { throw AdminFailure.backup(error) }
     }
 
-    func recipient(from key: String) throws(AdminFailure) -> RecoveryRecipient {
+    func recipient(from key: String) throws -> RecoveryRecipient {
         guard let bytes = hexadecimalBytes(key), let recipient = try? RecoveryRecipient(bytes)
         else {
             throw AdminFailure(

@@ -8,7 +8,7 @@ import Queries
 
 extension AdminCommands {
     /// Returns the length of the email queue and the messages that have failed.
-    func emailStatus() throws(AdminFailure) -> EmailStatusResponse {
+    func emailStatus() throws -> EmailStatusResponse {
         let queue = try waiting { [gateway] in
             try await gateway.reading.latestOfAccounts().queuedEmails()
         }

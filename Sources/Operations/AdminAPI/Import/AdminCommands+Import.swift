@@ -14,8 +14,10 @@ extension AdminCommands {
         _ request: ImportRequest,
         from file: Int32?,
         _ progress: (JSONValue) -> Void
-    ) throws(AdminFailure) -> ImportResponse {
-        guard let file else { throw .badArgument("Run `warbler import` on the node itself.") }
+    ) throws -> ImportResponse {
+        guard let file else {
+            throw AdminFailure.badArgument("Run `warbler import` on the node itself.")
+        }
         func load() throws -> ImportResponse {
             try requireNewServer()
             return try ArchiveLoader(ArchiveReader(from: file), into: self, request).run(progress)

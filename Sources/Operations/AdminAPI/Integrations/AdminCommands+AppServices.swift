@@ -1,6 +1,5 @@
 import AdminProtocol
 import Commands
-import Configuration
 import GatewayCore
 import Homeserver
 import Integrations
@@ -12,7 +11,7 @@ import Queries
 extension AdminCommands {
     func previewAppService(
         _ request: AppServicePreviewRequest
-    ) throws(AdminFailure) -> AppServiceResponse {
+    ) throws -> AppServiceResponse {
         let registration = try AppServiceRegistration(text: request.registration)
         let name = request.name ?? registration.defaultName
         guard request.update == true else { return try review(registration, name: name) }
@@ -23,7 +22,7 @@ extension AdminCommands {
     func addAppService(
         _ request: AppServiceRequest,
         by caller: AdminCaller
-    ) throws(AdminFailure) -> AppServiceResponse {
+    ) throws -> AppServiceResponse {
         let registration = try AppServiceRegistration(text: request.registration)
         let response = try review(registration, name: request.name)
         try request.check(matches: response)
@@ -49,7 +48,7 @@ extension AdminCommands {
         return response
     }
 
-    func updateAppService(_ request: AppServiceRequest) throws(AdminFailure) -> AppServiceResponse {
+    func updateAppService(_ request: AppServiceRequest) throws -> AppServiceResponse {
         let (name, registration) = (
             request.name, try AppServiceRegistration(text: request.registration)
         )
@@ -62,7 +61,7 @@ extension AdminCommands {
 
     func rotateAppService(
         _ request: AppServiceRotateRequest
-    ) throws(AdminFailure) -> IntegrationStateResponse {
+    ) throws -> IntegrationStateResponse {
         let registration = try AppServiceRegistration(text: request.registration)
         return try waiting { [gateway] in
             let service = try await IntegrationStore(gateway).appService(named: request.name)
@@ -71,7 +70,7 @@ extension AdminCommands {
         }
     }
 
-    func pingAppService(_ request: NameRequest) throws(AdminFailure) -> AppServicePingResponse {
+    func pingAppService(_ request: NameRequest) throws -> AppServicePingResponse {
         try waiting { [gateway] in
             let service = try await IntegrationStore(gateway).appService(named: request.name)
             let duration = try await gateway.appServices.ping(service)
@@ -92,7 +91,7 @@ extension AdminCommands {
         _ registration: AppServiceRegistration,
         name: String,
         replacing service: Integration? = nil
-    ) throws(AdminFailure) -> AppServiceResponse {
+    ) throws -> AppServiceResponse {
         try waiting { [gateway] in
             let store = IntegrationStore(gateway)
             let others = try await store.latestIntegrations().filter { $0.id != service?.id }
@@ -185,9 +184,9 @@ extension AdminCommands {
 
 extension AppServiceRequest {
     /// The dispatcher has required approval according to `broad`, for the text of `reach`.
-    fileprivate func check(matches review: AppServiceResponse) throws(AdminFailure) {
+    fileprivate func check(matches review: AppServiceResponse) throws {
         guard broad == review.broad, reach.sameBytes(as: review.reach) else {
-            throw .badArgument(
+            throw AdminFailure.badArgument(
                 "The arguments `broad` and `reach` do not match the registration. Copy them from "
                     + "the result of appservice.preview."
             )

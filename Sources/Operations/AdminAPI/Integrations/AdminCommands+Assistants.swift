@@ -3,16 +3,17 @@ import GatewayCore
 import Homeserver
 import Integrations
 import MatrixModel
-import Primitives
 
 /// The commands that add and configure assistants.
 extension AdminCommands {
     func addAssistant(
         _ request: AssistantRequest,
         by caller: AdminCaller
-    ) throws(AdminFailure) -> AssistantResponse {
+    ) throws -> AssistantResponse {
         guard let url = request.url, let model = request.model else {
-            throw .badArgument("An assistant needs a URL and a model. Pass --url and --model.")
+            throw AdminFailure.badArgument(
+                "An assistant needs a URL and a model. Pass --url and --model."
+            )
         }
         let settings = AssistantSettings(url: url, model: model).changed(by: request)
         return try waiting { [gateway] in
@@ -30,9 +31,11 @@ extension AdminCommands {
         }
     }
 
-    func setAssistant(_ request: AssistantRequest) throws(AdminFailure) -> AssistantResponse {
+    func setAssistant(_ request: AssistantRequest) throws -> AssistantResponse {
         guard request.url == nil else {
-            throw .badArgument("The URL of an assistant cannot be changed. Add another assistant.")
+            throw AdminFailure.badArgument(
+                "The URL of an assistant cannot be changed. Add another assistant."
+            )
         }
         return try waiting { [gateway] in
             let integration = try await IntegrationStore(gateway).latestIntegration(

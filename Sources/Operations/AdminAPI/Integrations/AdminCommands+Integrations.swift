@@ -6,7 +6,6 @@ import Homeserver
 import Integrations
 import MatrixModel
 import Primitives
-import Projections
 import Queries
 
 /// The commands that list, pause and remove integrations of every kind.
@@ -14,7 +13,7 @@ import Queries
 /// A pause or a stop needs only the control partition, so it works while the delivery status cannot
 /// be read.
 extension AdminCommands {
-    func listIntegrations() throws(AdminFailure) -> IntegrationListResponse {
+    func listIntegrations() throws -> IntegrationListResponse {
         try waiting { [gateway] in
             let described = try await IntegrationHealth(gateway).describeIntegrations()
             let grants = try? await AgentGrantStore(gateway).allAgentGrants()
@@ -26,7 +25,7 @@ extension AdminCommands {
         }
     }
 
-    func showIntegration(_ request: NameRequest) throws(AdminFailure) -> IntegrationResponse {
+    func showIntegration(_ request: NameRequest) throws -> IntegrationResponse {
         try waiting { [gateway] in
             await IntegrationHealth(gateway).describe(
                 try await IntegrationStore(gateway).latestIntegration(named: request.name)
@@ -37,7 +36,7 @@ extension AdminCommands {
     func pauseIntegration(
         _ request: NameRequest,
         _ isPaused: Bool
-    ) throws(AdminFailure) -> IntegrationStateResponse {
+    ) throws -> IntegrationStateResponse {
         try waiting { [gateway] in
             let id = try await IntegrationStore(gateway).latestIntegration(named: request.name).id
             try await IntegrationStore(gateway).updateIntegration(id) { row, _ in
@@ -54,7 +53,7 @@ extension AdminCommands {
     func repairDelivery(
         _ request: NameRequest,
         _ step: RepairDelivery.Step
-    ) throws(AdminFailure) -> IntegrationResponse {
+    ) throws -> IntegrationResponse {
         try waiting { [gateway] in
             let integration = try await IntegrationStore(gateway).latestIntegration(
                 named: request.name
@@ -68,8 +67,7 @@ extension AdminCommands {
         }
     }
 
-    func removeIntegration(_ request: NameRequest) throws(AdminFailure) -> IntegrationStateResponse
-    {
+    func removeIntegration(_ request: NameRequest) throws -> IntegrationStateResponse {
         try waiting { [gateway] in
             try await BotAccounts(gateway).removeIntegration(
                 IntegrationStore(gateway).latestIntegration(named: request.name).id
@@ -78,7 +76,7 @@ extension AdminCommands {
         return IntegrationStateResponse(name: request.name, state: .removed)
     }
 
-    func revokeGrant(_ request: AgentRevokeRequest) throws(AdminFailure) -> IDResponse {
+    func revokeGrant(_ request: AgentRevokeRequest) throws -> IDResponse {
         try waiting { [accountService, gateway] in
             let user = try await AccountAdministration(accountService).find(request.user).userID
             guard let id = AgentGrantID(request.id) else {
@@ -105,9 +103,9 @@ extension AdminCommands {
     func stopAgents(
         _ request: AgentsRequest,
         _ isStopped: Bool
-    ) throws(AdminFailure) -> AgentsResponse {
+    ) throws -> AgentsResponse {
         guard request.all else {
-            throw .badArgument(
+            throw AdminFailure.badArgument(
                 "This command applies to all agents, so it requires --all. To pause one assistant, "
                     + "run `warbler integration pause NAME`. To disconnect one agent, run "
                     + "`warbler agent revoke USER ID`."

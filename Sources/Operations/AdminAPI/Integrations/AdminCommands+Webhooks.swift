@@ -9,10 +9,12 @@ extension AdminCommands {
     func addWebhook(
         _ request: WebhookAddRequest,
         by caller: AdminCaller
-    ) throws(AdminFailure) -> WebhookResponse {
+    ) throws -> WebhookResponse {
         let allowsRoomMention = request.allowRoomMention == true
         guard request.url == nil || !allowsRoomMention else {
-            throw .badArgument("An outgoing webhook posts no messages. Omit --allow-room-mention.")
+            throw AdminFailure.badArgument(
+                "An outgoing webhook posts no messages. Omit --allow-room-mention."
+            )
         }
         let (webhooks, owner) = (WebhookAdministration(gateway), caller.integrationOwner)
         let outcome = try waiting {
@@ -34,9 +36,11 @@ extension AdminCommands {
         return response(for: request.name, outcome)
     }
 
-    func updateWebhook(_ request: WebhookUpdateRequest) throws(AdminFailure) -> WebhookResponse {
+    func updateWebhook(_ request: WebhookUpdateRequest) throws -> WebhookResponse {
         guard request.rooms != nil || request.url != nil || request.allowRoomMention != nil else {
-            throw .badArgument("Nothing to change. Pass --room, --url or --allow-room-mention.")
+            throw AdminFailure.badArgument(
+                "Nothing to change. Pass --room, --url or --allow-room-mention."
+            )
         }
         let change = WebhookAdministration.Change(
             roomReferences: request.rooms,
@@ -48,7 +52,7 @@ extension AdminCommands {
         return response(for: request.name, outcome)
     }
 
-    func rotateWebhook(_ request: NameRequest) throws(AdminFailure) -> WebhookResponse {
+    func rotateWebhook(_ request: NameRequest) throws -> WebhookResponse {
         let webhooks = WebhookAdministration(gateway)
         return response(for: request.name, try waiting { try await webhooks.rotate(request.name) })
     }

@@ -36,7 +36,6 @@ extension RestoreCluster {
         }
         let files = try NodeFiles(
             settings,
-            mode,
             for: .readOnly,
             root: root,
             infoLog: { _, _ in },

@@ -83,7 +83,6 @@ struct RestoredDirectory {
         settings.partitions.count = Int(manifest.partitions)
         let files = try NodeFiles(
             settings,
-            mode,
             for: .filling,
             root: root,
             infoLog: { _, _ in },

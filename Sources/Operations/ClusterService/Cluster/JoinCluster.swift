@@ -211,7 +211,7 @@ package struct JoinCluster {
         _ admission: JoinAcceptance,
         _ root: RootKey
     ) throws {
-        let seeded = SeededDirectory(configuration: configuration, mode: mode, root: root)
+        let seeded = SeededDirectory(configuration: configuration, root: root)
         do {
             var reader = try open(snapshot)
             let manifest = reader.manifest

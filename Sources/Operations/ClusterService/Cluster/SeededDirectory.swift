@@ -15,7 +15,6 @@ package struct SeededDirectory {
     private static let batchBytes = 4 << 20
 
     let configuration: Configuration
-    let mode: StoreMode
     let root: RootKey
 
     private static func markerPath(in directory: String) -> String { directory + "/seeded" }
@@ -34,7 +33,6 @@ package struct SeededDirectory {
         settings.partitions.count = Int(reader.manifest.partitions)
         let files = try NodeFiles(
             settings,
-            mode,
             for: .filling,
             root: root,
             infoLog: { _, _ in },

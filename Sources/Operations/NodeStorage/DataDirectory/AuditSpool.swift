@@ -75,8 +75,8 @@ package struct AuditSpool: Sendable {
     package func recording(
         _ event: AuditEvent,
         isRead: Bool = false,
-        _ body: () throws(AdminFailure) -> JSONValue
-    ) throws(AdminFailure) -> JSONValue {
+        _ body: () throws -> JSONValue
+    ) throws -> JSONValue {
         try add(event.with(.begun), isRead: isRead)
         var outcome = AuditEvent.Outcome.failed
         defer { try? add(event.with(outcome)) }

@@ -11,7 +11,7 @@ package final class DiskReserve: Sendable {
     private let directory: String
     package let lowBytes: UInt64
     package let criticalBytes: UInt64
-    private let found = Atomic<Int>(StorageSpace.enough.rawValue)
+    private let found = Atomic<UInt8>(StorageSpace.enough.rawValue)
     private let hourMilliseconds: UInt64
     /// The trend of the used space, and the size of the file system at the last measurement.
     private let usage = Mutex((trend: DiskTrend(), totalBytes: UInt64(0)))

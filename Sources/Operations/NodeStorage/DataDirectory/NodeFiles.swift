@@ -159,7 +159,6 @@ package struct NodeFiles: Sendable {
     /// Opens the files in a claimed directory, and creates those that do not exist.
     package init(
         _ configuration: Configuration,
-        _ mode: StoreMode,
         for purpose: Purpose,
         root: RootKey? = nil,
         infoLog: @escaping @Sendable (RocksOptions.LogLevel, String) -> Void,

@@ -81,6 +81,8 @@ final class LogEntryObserver {
                     // uniqueness.
                     try note(part, under: part.prefix(23) + event.eventID.utf8)
                 }
+            case .delayedEventScheduled(let fact): try note(fact.row.ciphertext, of: fact.id)
+            case .delayedEventDue(let fact): try note(fact.ciphertext, of: fact.id)
             case .keysCreated(let fact):
                 // These bytes are the wrap key epoch and the nonce.
                 for key in fact.wrapped { try note(key, under: key[14..<38]) }
@@ -89,6 +91,11 @@ final class LogEntryObserver {
             default: for item in fact.payload.encryptedItems { try note(item: item) }
             }
         }
+    }
+
+    /// Records a delayed event, which is encrypted like an event with its number as the event ID.
+    private func note(_ text: [UInt8], of id: DelayedEventID) throws(Violation) {
+        try note(text, under: text.prefix(23) + "delayed \(id.number)".utf8)
     }
 
     /// Records an encrypted item, which is identified by its first 25 bytes: version, key and salt.

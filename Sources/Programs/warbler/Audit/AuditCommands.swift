@@ -4,25 +4,6 @@ import AuditLog
 import AuditTrail
 import MatrixModel
 
-/// The `warbler audit` command group.
-struct AuditCommands: ParsableCommand {
-    static let configuration = CommandConfiguration(
-        commandName: "audit",
-        abstract: "Search, export and verify the tamper-evident audit log.",
-        discussion:
-            """
-            The audit log records logins, account changes and administrative actions. Searching \
-            or exporting the audit log is also recorded. \
-            `warbler guide AuditLog#audit-log-and-privacy` describes the contents and the \
-            retention periods.
-            """,
-        subcommands: [
-            AuditList.self, AuditShow.self, AuditStatus.self, AuditExport.self, AuditVerify.self,
-            AuditKeep.self,
-        ]
-    )
-}
-
 /// The options that select the source of audit entries: a server or an export.
 struct AuditSourceOptions: ParsableArguments {
     @Option(
@@ -186,32 +167,6 @@ struct AuditStatus: ParsableCommand {
         let response = try node.call(\.auditStatus)
         node.show(response)
         if response.syslog?.error != nil { throw Outcome.checkFailed }
-    }
-}
-
-struct AuditKeep: ParsableCommand {
-    static let configuration = CommandConfiguration(
-        commandName: "keep",
-        abstract: "Set how long audit entries are kept.",
-        discussion: """
-            Entries are kept for ever by default. Only the hash of an expired entry remains, so \
-            earlier checkpoints still verify. Expiry stops at the oldest entry that a legal hold \
-            covers. `warbler audit status` shows the current period.
-            """
-    )
-
-    @Argument(help: "The period, from 90d (days) to 100y (years), or `forever`.") var period: String
-    @Flag(
-        help: """
-            Confirm a shorter period, which permanently deletes older entries. After `warbler \
-            login`, this needs two-person approval.
-            """
-    )
-    var shorten = false
-    @OptionGroup var node: NodeOptions
-
-    func run() throws {
-        node.show(try node.call(\.auditKeep, AuditKeepRequest(period: period, shorten: shorten)))
     }
 }
 

@@ -81,3 +81,11 @@ extension AdminRequest {
         command == CommandCatalogue.shared[keyPath: key].rule.name
     }
 }
+
+/// The definitions of all admin commands, which are generated from the schemas. The server rejects
+/// any other command.
+///
+/// Code refers to a command by its key path, such as `\.userLock`.
+extension CommandCatalogue {
+    package static let shared = CommandCatalogue()
+}

@@ -1,30 +1,9 @@
-import MatrixModel
 package import Primitives
-import Projections
 
-/// A command that replaces the progress of a queued email, unless another node has changed it.
-///
-/// A node claims a message with this command before each attempt, so two nodes never start the same
-/// attempt, and a node without a quorum sends nothing.
-package struct AdvanceEmail: CommandPayload {
-    package static var kind: UInt8 { 184 }
-
-    package var change: EmailAdvanced
-    package var expected: EmailProgress
-
+extension AdvanceEmail {
     package init(_ email: QueuedEmail, to progress: EmailProgress) {
         change = EmailAdvanced(email.id, progress)
         expected = email.progress
-    }
-
-    package func encode(into writer: inout ByteWriter) {
-        change.encode(into: &writer)
-        expected.encode(into: &writer)
-    }
-
-    package init(from reader: inout ByteReader) throws(DecodeError) {
-        change = try EmailAdvanced(from: &reader)
-        expected = try EmailProgress(from: &reader)
     }
 
     package var scopes: [ByteString] { [ByteString(change.id.userID)] }
@@ -52,29 +31,9 @@ package struct AdvanceEmail: CommandPayload {
     }
 }
 
-/// A fact that replaces the progress of a queued email. The content is deleted unless the message
-/// is still waiting.
-package struct EmailAdvanced: FactPayload {
-    package static var kind: UInt8 { 184 }
+extension EmailAdvanced {
     /// A restored message belongs to an earlier timeline, so it is not sent again.
     package var restoreRule: RestoreRule { .undo }
-
-    package var id: QueuedEmailID
-    package var progress: EmailProgress
-
-    package init(_ id: QueuedEmailID, _ progress: EmailProgress) {
-        (self.id, self.progress) = (id, progress)
-    }
-
-    package func encode(into writer: inout ByteWriter) {
-        id.encode(into: &writer)
-        progress.encode(into: &writer)
-    }
-
-    package init(from reader: inout ByteReader) throws(DecodeError) {
-        id = try QueuedEmailID(from: &reader)
-        progress = try EmailProgress(from: &reader)
-    }
 
     package func apply(into rows: inout Projector, at position: FactPosition) throws {
         let key = rows.keys.queuedEmail(id)

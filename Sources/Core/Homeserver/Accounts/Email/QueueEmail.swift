@@ -3,36 +3,11 @@ import MatrixModel
 package import Primitives
 import Projections
 
-/// A command that adds a message to the email queue, encrypted with the key of its user.
-///
-/// For an invitee, the command reserves the key that the account will have. An erasure of the
-/// account therefore also destroys the invitation email.
-package struct QueueEmail: CommandPayload {
-    package static var kind: UInt8 { 183 }
+extension QueueEmail {
     /// The maximum number of waiting messages of one kind for one user.
     package static let waitingMax = 20
     /// The maximum size of `plaintext`.
     package static let bytesMax = 128 << 10
-
-    package var id: QueuedEmailID
-    package var header: EmailHeader
-    package var plaintext: [UInt8]
-
-    package init(_ id: QueuedEmailID, _ header: EmailHeader, plaintext: [UInt8]) {
-        (self.id, self.header, self.plaintext) = (id, header, plaintext)
-    }
-
-    package func encode(into writer: inout ByteWriter) {
-        id.encode(into: &writer)
-        header.encode(into: &writer)
-        writer.blob(plaintext)
-    }
-
-    package init(from reader: inout ByteReader) throws(DecodeError) {
-        id = try QueuedEmailID(from: &reader)
-        header = try EmailHeader(from: &reader)
-        plaintext = Array(try reader.blob())
-    }
 
     package var scopes: [ByteString] { [ByteString(id.userID)] }
 
@@ -66,43 +41,8 @@ package struct QueueEmail: CommandPayload {
     }
 }
 
-/// A fact that stores a message, which is due at once.
-package struct EmailQueued: FactPayload {
-    package static var kind: UInt8 { 183 }
+extension EmailQueued {
     package var restoreRule: RestoreRule { .undo }
-
-    package var id: QueuedEmailID
-    package var header: EmailHeader
-    package var ciphertext: [UInt8]
-    /// The ID of the user key, if the account does not exist yet.
-    package var reservedKeyID: UInt64?
-
-    package init(
-        _ id: QueuedEmailID,
-        _ header: EmailHeader,
-        ciphertext: [UInt8],
-        reservedKeyID: UInt64?
-    ) {
-        (self.id, self.header) = (id, header)
-        (self.ciphertext, self.reservedKeyID) = (ciphertext, reservedKeyID)
-    }
-
-    package func encode(into writer: inout ByteWriter) {
-        id.encode(into: &writer)
-        header.encode(into: &writer)
-        writer.blob(ciphertext)
-        writer.varint(reservedKeyID ?? 0)
-    }
-
-    package init(from reader: inout ByteReader) throws(DecodeError) {
-        id = try QueuedEmailID(from: &reader)
-        header = try EmailHeader(from: &reader)
-        ciphertext = Array(try reader.blob())
-        let keyID: UInt64 = try reader.varint()
-        reservedKeyID = keyID == 0 ? nil : keyID
-    }
-
-    package var encryptedItems: [[UInt8]] { [ciphertext] }
 
     package func apply(into rows: inout Projector, at position: FactPosition) throws {
         let progress = EmailProgress(.waiting, attempts: 0, dueAt: header.queuedAt)

@@ -1,34 +1,6 @@
-package import MatrixModel
 package import Primitives
 
-/// A command that creates a passwordless account for an external identity.
-///
-/// The account and the link are created atomically, because the account would otherwise be
-/// inaccessible.
-package struct CreateExternalAccount: UserCommand {
-    package var userID: UserID
-    package var identity: ExternalIdentity
-    package var displayName: String?
-    package init(userID: UserID, for identity: ExternalIdentity, displayName: String?) {
-        self.userID = userID
-        self.identity = identity
-        self.displayName = displayName
-    }
-
-    package static var kind: UInt8 { 59 }
-
-    package func encode(into writer: inout ByteWriter) {
-        writer.string(userID)
-        identity.encode(into: &writer)
-        writer.optional(displayName)
-    }
-
-    package init(from reader: inout ByteReader) throws(DecodeError) {
-        userID = try reader.string()
-        identity = try ExternalIdentity(from: &reader)
-        displayName = try reader.optionalString()
-    }
-
+extension CreateExternalAccount {
     package var scopes: [ByteString] { [ByteString(userID)] }
 
     package func decide(
@@ -45,17 +17,7 @@ package struct CreateExternalAccount: UserCommand {
     }
 }
 
-/// A command that ends all of a user's browser sessions. The user's devices stay logged in.
-package struct EndBrowserSessions: UserCommand {
-    package var userID: UserID
-    package init(of userID: UserID) { self.userID = userID }
-
-    package static var kind: UInt8 { 55 }
-    package func encode(into writer: inout ByteWriter) { writer.string(userID) }
-    package init(from reader: inout ByteReader) throws(DecodeError) {
-        userID = try reader.string()
-    }
-
+extension EndBrowserSessions {
     package var scopes: [ByteString] { [ByteString(userID)] }
     package var isAllowedOnLowDisk: Bool { true }
 

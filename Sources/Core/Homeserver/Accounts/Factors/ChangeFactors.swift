@@ -1,37 +1,8 @@
 import Encryption
-package import MatrixModel
+import MatrixModel
 package import Primitives
 
-/// A command that atomically changes the authentication factors of an account and, if `device` is
-/// set, logs that device in.
-package struct ChangeFactors: UserCommand {
-    package var userID: UserID
-    package var changes: [FactorChange]
-    package var device: AddDevice?
-    package init(of userID: UserID, _ changes: [FactorChange], device: AddDevice? = nil) {
-        self.userID = userID
-        self.changes = changes
-        self.device = device
-    }
-
-    package static var kind: UInt8 { 56 }
-
-    package func encode(into writer: inout ByteWriter) {
-        writer.string(userID)
-        writer.varint(changes.count)
-        for change in changes { change.encode(into: &writer) }
-        writer.bool(device != nil)
-        device?.encode(into: &writer)
-    }
-
-    package init(from reader: inout ByteReader) throws(DecodeError) {
-        userID = try reader.string()
-        changes = try reader.list(limit: Command.itemsMax) { reader throws(DecodeError) in
-            try FactorChange(from: &reader)
-        }
-        device = try reader.bool() ? try AddDevice(from: &reader) : nil
-    }
-
+extension ChangeFactors {
     package var scopes: [ByteString] { MembershipRow.scopes(ofDevicesOf: userID) }
     package var isAllowedOnLowDisk: Bool { device == nil }
     /// An estimate that covers all factors, because every change rewrites them.

@@ -1,38 +1,7 @@
 package import MatrixModel
-package import Primitives
+import Primitives
 
-/// One change to, or use of, an account's authentication factors. A single-use credential is
-/// rejected if it was used before.
-package enum FactorChange: Sendable, Hashable {
-    /// Sets or replaces the TOTP authenticator. Its first code has already been verified.
-    case setAuthenticator(Factors.Authenticator)
-    case removeAuthenticator
-    /// Uses a valid TOTP code for this 30-second time step, counted from the Unix epoch.
-    case useAuthenticator(step: UInt64)
-    case addPasskey(Factors.Passkey)
-    case removePasskey([UInt8])
-    /// Uses a passkey that gave a valid response to an expiring WebAuthn challenge.
-    case usePasskey([UInt8], signCount: UInt32, challenge: ExpiringName)
-    /// Replaces all recovery codes.
-    case setRecoveryCodes([[UInt8]])
-    case useRecoveryCode([UInt8])
-    case addAppPassword(Factors.AppPassword)
-    /// Removes an app password and logs out the devices that logged in with it.
-    case removeAppPassword([UInt8])
-    case useAppPassword([UInt8], device: DeviceID)
-    /// Links an external identity. If `byUser` is set, an account recovery or reset by an
-    /// administrator removes the link again.
-    case link(ExternalIdentity, byUser: Bool)
-    case unlink(ExternalIdentity)
-    /// Replaces the status of a linked identity. If `replacing` is set, the change is rejected
-    /// unless the stored status has that confirmation time.
-    case setIdentityStatus(IdentityStatus, replacing: WallTime?)
-    case approve(ExpiringName)
-    /// Removes all app passwords, and logs out all devices except the dehydrated one.
-    case signOutDevices
-    /// Removes an app password that no longer works. Its devices keep their encryption keys.
-    case discardAppPassword([UInt8])
-
+extension FactorChange {
     /// Whether the change adds or removes a second factor, which increases the account's
     /// `passwordVersion`.
     package var changesSecondFactor: Bool {
@@ -98,13 +67,13 @@ package enum FactorChange: Sendable, Hashable {
                 factors.appPasswords[other].devices.removeAll { $0 == device }
             }
             factors.appPasswords[index].devices.append(device)
-        case .link(let new, let byUser):
+        case .link(let new), .linkByUser(let new):
             guard !factors.identities.contains(new) else { return nil }
             guard factors.identities.count < Factors.identitiesMax else {
                 return .tooManyLinkedAccounts
             }
             factors.identities.append(new)
-            if byUser { factors.userLinks.append(new) }
+            if case .linkByUser = self { factors.userLinks.append(new) }
             factors.identityStatuses.append(IdentityStatus(of: new, confirmedAt: now))
         case .unlink(let old):
             factors.identities.removeAll { $0 == old }
@@ -124,102 +93,6 @@ package enum FactorChange: Sendable, Hashable {
             factors.approvals.append(new)
         }
         return nil
-    }
-
-    // MARK: Encoding
-
-    func encode(into writer: inout ByteWriter) {
-        switch self {
-        case .setAuthenticator(let new):
-            writer.u8(1)
-            writer.blob(new.secret)
-            writer.varint(new.lastStep)
-        case .removeAuthenticator: writer.u8(2)
-        case .useAuthenticator(let step):
-            writer.u8(3)
-            writer.varint(step)
-        case .addPasskey(let new):
-            writer.u8(4)
-            new.encode(into: &writer)
-        case .removePasskey(let id):
-            writer.u8(5)
-            writer.blob(id)
-        case .usePasskey(let id, let count, let challenge):
-            writer.u8(6)
-            writer.blob(id)
-            writer.u32(count)
-            challenge.encode(into: &writer)
-        case .setRecoveryCodes(let new):
-            writer.u8(7)
-            writer.blobs(new)
-        case .useRecoveryCode(let code):
-            writer.u8(8)
-            writer.blob(code)
-        case .addAppPassword(let new):
-            writer.u8(9)
-            new.encode(into: &writer)
-        case .removeAppPassword(let mac):
-            writer.u8(10)
-            writer.blob(mac)
-        case .useAppPassword(let mac, let device):
-            writer.u8(11)
-            writer.blob(mac)
-            writer.string(device)
-        case .link(let identity, let byUser):
-            writer.u8(byUser ? 16 : 12)
-            identity.encode(into: &writer)
-        case .unlink(let identity):
-            writer.u8(13)
-            identity.encode(into: &writer)
-        case .setIdentityStatus(let status, let expected):
-            writer.u8(160)
-            status.encode(into: &writer)
-            writer.bool(expected != nil)
-            if let expected { writer.varint(expected) }
-        case .signOutDevices: writer.u8(17)
-        case .discardAppPassword(let mac):
-            writer.u8(18)
-            writer.blob(mac)
-        case .approve(let new):
-            writer.u8(14)
-            new.encode(into: &writer)
-        }
-    }
-
-    init(from reader: inout ByteReader) throws(DecodeError) {
-        switch try reader.u8() {
-        case 1:
-            self = .setAuthenticator(
-                .init(secret: Array(try reader.blob()), lastStep: try reader.varint())
-            )
-        case 2: self = .removeAuthenticator
-        case 3: self = .useAuthenticator(step: try reader.varint())
-        case 4: self = .addPasskey(try .init(from: &reader))
-        case 5: self = .removePasskey(Array(try reader.blob()))
-        case 6:
-            self = .usePasskey(
-                Array(try reader.blob()),
-                signCount: try reader.u32(),
-                challenge: try ExpiringName(from: &reader)
-            )
-        case 7: self = .setRecoveryCodes(try reader.blobs())
-        case 8: self = .useRecoveryCode(Array(try reader.blob()))
-        case 9: self = .addAppPassword(try .init(from: &reader))
-        case 10: self = .removeAppPassword(Array(try reader.blob()))
-        case 11:
-            self = .useAppPassword(Array(try reader.blob()), device: try reader.string())
-        case 12: self = .link(try ExternalIdentity(from: &reader), byUser: false)
-        case 13: self = .unlink(try ExternalIdentity(from: &reader))
-        case 14: self = .approve(try ExpiringName(from: &reader))
-        case 16: self = .link(try ExternalIdentity(from: &reader), byUser: true)
-        case 17: self = .signOutDevices
-        case 18: self = .discardAppPassword(Array(try reader.blob()))
-        case 160:
-            let status = try IdentityStatus(from: &reader)
-            let expected: WallTime? = try reader.bool() ? try reader.wallTime() : nil
-            self = .setIdentityStatus(status, replacing: expected)
-        case let other: throw .unknownKind(UInt64(other))
-        }
     }
 }
 

@@ -1,31 +1,9 @@
 package import Encryption
 package import MatrixModel
-package import Primitives
 package import Projections
 
-/// A fact that replaces an account's `Factors`, encrypted with the user key.
-package struct FactorsSet: FactPayload {
-    package static var kind: UInt8 { 68 }
+extension FactorsSet {
     package var restoreRule: RestoreRule { .keepLatest(.factors(userID)) }
-    package var userID: UserID
-    package var ciphertext: [UInt8]
-
-    package init(userID: UserID, ciphertext: [UInt8]) {
-        self.userID = userID
-        self.ciphertext = ciphertext
-    }
-
-    package func encode(into writer: inout ByteWriter) {
-        writer.string(userID)
-        writer.blob(ciphertext)
-    }
-
-    package init(from reader: inout ByteReader) throws(DecodeError) {
-        userID = try reader.string()
-        ciphertext = Array(try reader.blob())
-    }
-
-    package var encryptedItems: [[UInt8]] { [ciphertext] }
 
     package func apply(into rows: inout Projector, at position: FactPosition) throws {
         // After a restore, the account may not exist.

@@ -2,35 +2,13 @@ package import MatrixModel
 package import Primitives
 import Projections
 
-/// A fact that binds a user ID to a partition of a region. The binding never changes, and outlasts
-/// a deactivation and an erasure.
-///
-/// The name's hash partition commits the fact first. The account's partition and the partitions of
-/// its rooms store copies, so that their replicas never depend on a replica that is further behind.
-package struct AccountHome: FactPayload {
-    package static var kind: UInt8 { 213 }
+extension AccountHome {
     /// The account is created after this fact, so a restore discards the account too.
     package var restoreRule: RestoreRule { .undo }
-    package var userID: UserID
-    package var partition: PartitionID
-
-    package init(of userID: UserID, in partition: PartitionID) {
-        (self.userID, self.partition) = (userID, partition)
-    }
 
     /// Creates the fact that wrote a row of the table `accountHome`.
     init(of userID: UserID, row: Counter) {
         self.init(of: userID, in: PartitionID(UInt16(clamping: row.value)))
-    }
-
-    package func encode(into writer: inout ByteWriter) {
-        writer.string(userID)
-        writer.u16(partition.raw)
-    }
-
-    package init(from reader: inout ByteReader) throws(DecodeError) {
-        userID = try reader.string()
-        partition = PartitionID(try reader.u16())
     }
 
     package func apply(into rows: inout Projector, at position: FactPosition) throws {
@@ -39,24 +17,10 @@ package struct AccountHome: FactPayload {
     }
 }
 
-/// A command that binds an unused name to a partition of a region, before its account is created
-/// there. It runs in the name's hash partition, so one leader decides between all creations.
-///
-/// The command has no effect if the name already has a place.
-package struct AssignAccountHome: CommandPayload {
-    package static var kind: UInt8 { 213 }
+extension AssignAccountHome {
     package static var storesResult: Bool { false }
     /// The maximum size of the earlier invitations and bans that follow a name to its region.
     private static let membershipBytesMax = 256 << 10
-    package var home: AccountHome
-
-    package init(_ home: AccountHome) { self.home = home }
-
-    package func encode(into writer: inout ByteWriter) { home.encode(into: &writer) }
-
-    package init(from reader: inout ByteReader) throws(DecodeError) {
-        home = try AccountHome(from: &reader)
-    }
 
     package var scopes: [ByteString] {
         [ByteString(home.userID), MembershipRow.scope(of: home.userID)]

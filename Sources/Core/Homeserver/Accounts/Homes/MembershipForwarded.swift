@@ -1,21 +1,9 @@
 import MatrixModel
 package import Primitives
-import Projections
 
-/// A message that passes a membership from a name's hash partition on to its regional account.
-///
-/// A later membership can overtake the message on the direct route from the room.
-package struct MembershipForwarded: PartitionMessage {
-    package static var kind: UInt8 { 220 }
+extension MembershipForwarded {
     package var restoreRule: RestoreRule { .undo }
     package var recoveryRule: RecoveryRule { .reconciled }
-    package var change: MembershipChanged
-    /// The log time of the hash partition when it forwarded the membership.
-    package var time: WallTime
-
-    package init(_ change: MembershipChanged, at time: WallTime) {
-        (self.change, self.time) = (change, time)
-    }
 
     init(_ row: MembershipRow, of user: UserID, in room: RoomID, at time: WallTime) {
         self.time = time
@@ -30,16 +18,6 @@ package struct MembershipForwarded: PartitionMessage {
             strippedState: row.strippedState,
             isDirect: row.isDirect
         )
-    }
-
-    package func encode(into writer: inout ByteWriter) {
-        writer.varint(time)
-        change.encode(into: &writer)
-    }
-
-    package init(from reader: inout ByteReader) throws(DecodeError) {
-        time = try reader.wallTime()
-        change = try MembershipChanged(from: &reader)
     }
 
     /// Deletes the hash partition's row. The receiver appends `change` instead of this fact.

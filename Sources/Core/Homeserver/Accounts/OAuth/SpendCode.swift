@@ -1,37 +1,9 @@
 import MatrixModel
 package import Primitives
 
-/// A command that logs a device in with an OAuth authorization code, and consumes the code.
-///
-/// A node of this server encrypted the code, and the gateway has checked that the client is the one
-/// that requested it.
-package struct SpendCode: CommandPayload {
+extension SpendCode {
     /// The maximum number of unexpired names that this command and `SpendOnce` store for one user.
     package static let perUserMax = 100
-
-    package var code: ExpiringName
-    /// The password version for which the code was issued.
-    package var passwordVersion: UInt64
-    package var device: AddDevice
-    package init(code: ExpiringName, passwordVersion: UInt64, device: AddDevice) {
-        self.code = code
-        self.passwordVersion = passwordVersion
-        self.device = device
-    }
-
-    package static var kind: UInt8 { 48 }
-
-    package func encode(into writer: inout ByteWriter) {
-        code.encode(into: &writer)
-        writer.varint(passwordVersion)
-        device.encode(into: &writer)
-    }
-
-    package init(from reader: inout ByteReader) throws(DecodeError) {
-        code = try ExpiringName(from: &reader)
-        passwordVersion = try reader.varint()
-        device = try AddDevice(from: &reader)
-    }
 
     package var scopes: [ByteString] { device.scopes }
 

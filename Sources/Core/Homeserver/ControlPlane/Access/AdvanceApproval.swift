@@ -1,8 +1,7 @@
 package import MatrixModel
 package import Primitives
 
-/// A command that advances a request through two-person approval. Its result is the request ID.
-package struct AdvanceApproval: CommandPayload {
+extension AdvanceApproval {
     /// A transition in the life cycle of a request.
     package enum Step: UInt8, Sendable {
         /// A request without an actor is approved from the start.
@@ -19,56 +18,6 @@ package struct AdvanceApproval: CommandPayload {
 
     /// The maximum number of pending requests for each user.
     package static let pendingMax = 100
-
-    package var step: Step
-    package var id: String
-    /// The subject of the request, as it was shown to the actor.
-    package var subject: ByteString
-    /// The user who performs the step, or nil for the local admin socket and the server itself.
-    package var actor: UserID?
-    /// The time on the node that received the request. The decision uses this time or the
-    /// leader's, whichever makes the wait longer.
-    package var time: WallTime
-    /// The purpose of a new request. The other steps ignore it.
-    package var purpose: ApprovalRow.Purpose
-
-    package init(
-        _ step: Step,
-        id: String,
-        subject: ByteString,
-        by actor: UserID?,
-        at time: WallTime,
-        for purpose: ApprovalRow.Purpose = .erasure
-    ) {
-        self.step = step
-        self.id = id
-        self.subject = subject
-        self.actor = actor
-        self.time = time
-        self.purpose = purpose
-    }
-
-    package static var kind: UInt8 { 141 }
-
-    package func encode(into writer: inout ByteWriter) {
-        writer.u8(step.rawValue)
-        writer.string(id)
-        writer.string(subject)
-        writer.stringOrEmpty(actor)
-        writer.varint(time)
-        purpose.encode(into: &writer)
-    }
-
-    package init(from reader: inout ByteReader) throws(DecodeError) {
-        let number = try reader.u8()
-        guard let step = Step(rawValue: number) else { throw .unknownKind(UInt64(number)) }
-        self.step = step
-        id = try reader.string()
-        subject = try reader.string()
-        actor = try reader.stringOrNil()
-        time = try reader.wallTime()
-        purpose = try ApprovalRow.Purpose(from: &reader)
-    }
 
     package var scopes: [ByteString] { ["approvals"] }
     package var isAllowedOnLowDisk: Bool { true }

@@ -2,30 +2,11 @@ package import MatrixModel
 package import Primitives
 package import Projections
 
-/// The current invitation for a user name. An invitation link works only while this row has the
-/// link's serial number.
-package struct InvitationRow: Row {
-    /// A random number that distinguishes the link from earlier links for the same name.
-    package var serial: UInt64
-    /// The role that the account will have.
-    package var role: Role
-    /// The kind that the account will have.
-    package var kind = AccountKind.other
-    /// Nil for the local admin socket.
-    package var creator: UserID?
-    package var expiresAt: WallTime
-
-    package init(serial: UInt64, role: Role, creator: UserID?, expiresAt: WallTime) {
-        self.serial = serial
-        self.role = role
-        self.creator = creator
-        self.expiresAt = expiresAt
-    }
-
+extension InvitationRow {
     package func encode(into writer: inout ByteWriter) {
         writer.varint(serial)
         writer.u8(role.invitationNumber, with: kind)
-        writer.stringOrEmpty(creator)
+        writer.emptyIfNil(creator)
         writer.varint(expiresAt)
     }
 
@@ -34,14 +15,13 @@ package struct InvitationRow: Row {
         let account = try reader.u8WithKind(max: .max)
         role = try Role(invitationNumber: account.value)
         kind = account.kind
-        creator = try reader.stringOrNil()
+        creator = try reader.emptyIfNil()
         expiresAt = try reader.wallTime()
     }
 }
 
 /// The encoding of a role in invitations and links.
 extension Role {
-
     /// The role's number, or 0 for `user`.
     package var invitationNumber: UInt8 { self == .user ? 0 : rawValue }
 
@@ -69,29 +49,8 @@ extension StateReader {
     }
 }
 
-/// A fact that creates, replaces or deletes the invitation for a user name.
-package struct InvitationSet: FactPayload {
-    package static var kind: UInt8 { 176 }
+extension InvitationSet {
     package var restoreRule: RestoreRule { .undo }
-    package var userID: UserID
-    /// Nil deletes the invitation.
-    package var row: InvitationRow?
-
-    package init(userID: UserID, row: InvitationRow?) {
-        self.userID = userID
-        self.row = row
-    }
-
-    package func encode(into writer: inout ByteWriter) {
-        writer.string(userID)
-        writer.bool(row != nil)
-        row?.encode(into: &writer)
-    }
-
-    package init(from reader: inout ByteReader) throws(DecodeError) {
-        userID = try reader.string()
-        row = try reader.bool() ? try InvitationRow(from: &reader) : nil
-    }
 
     package func apply(into rows: inout Projector, at position: FactPosition) throws {
         if let row {
@@ -102,21 +61,8 @@ package struct InvitationSet: FactPayload {
     }
 }
 
-/// A command that creates, replaces or revokes an invitation, and deletes expired invitations.
-package struct SetInvitation: CommandPayload {
+extension SetInvitation {
     private static let expiredRemovedMax = 100
-
-    package var change: InvitationSet
-
-    package init(_ change: InvitationSet) { self.change = change }
-
-    package static var kind: UInt8 { 177 }
-
-    package func encode(into writer: inout ByteWriter) { change.encode(into: &writer) }
-
-    package init(from reader: inout ByteReader) throws(DecodeError) {
-        change = try InvitationSet(from: &reader)
-    }
 
     package var scopes: [ByteString] { ["invitations"] }
     package var isAllowedOnLowDisk: Bool { change.row == nil }

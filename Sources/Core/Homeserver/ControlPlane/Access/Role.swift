@@ -1,5 +1,3 @@
-package import Primitives
-
 /// The role of an account in role-based access control.
 ///
 /// Each account has exactly one role, so an auditor is never also an administrator.
@@ -59,12 +57,6 @@ package enum Role: UInt8, CaseIterable, Sendable, Hashable {
     /// owner until it is assigned another role.
     package init(assigned: Role?, isInitialOwner: Bool) {
         self = assigned ?? (isInitialOwner ? .owner : .user)
-    }
-
-    package init(from reader: inout ByteReader) throws(DecodeError) {
-        let number = try reader.u8()
-        guard let role = Role(rawValue: number) else { throw .unknownKind(UInt64(number)) }
-        self = role
     }
 
     /// Whether the role has administrative permissions. Such a role requires a second factor and

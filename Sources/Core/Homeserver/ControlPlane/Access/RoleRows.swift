@@ -2,9 +2,7 @@ package import MatrixModel
 package import Primitives
 package import Projections
 
-/// The role data of an account in the control partition. An account without a row has the default
-/// values.
-package struct RoleRow: Row {
+extension RoleRow {
     package static let provisionersMax = 32
     /// A wildcard for `provider`: any identity provider that has a role for the account may assign
     /// it.
@@ -12,33 +10,6 @@ package struct RoleRow: Row {
     /// The first entry of the encoded provisioners if `hasRemovedApprover` is set. The capital
     /// letter keeps it from being a user.
     private static let removalMarker = UserID(trusted: "@Removed.approver:invalid")
-
-    /// The number of changes to the row, for optimistic concurrency. A command specifies the
-    /// revision that it read.
-    package var revision: UInt64 = 0
-    /// A counter that increases when the role changes, which invalidates anything that was started
-    /// under the previous role.
-    package var roleGeneration: UInt64 = 0
-    /// The assigned role, or nil if the account still has the role with which it was created.
-    package var role: Role?
-    /// The identity provider whose groups granted the role, or empty if the role was assigned
-    /// manually.
-    package var provider = ""
-    /// When the role expires unless the provider confirms it; `.zero` if it never expires.
-    package var expiresAt: WallTime = .zero
-    /// The administrators who gave the account a role or credentials through the remote CLI, most
-    /// recent last. They might control the account.
-    package var provisioners: [UserID] = []
-    /// The time of the most recent promotion or action by a provisioner.
-    package var provisionedAt: WallTime = .zero
-    /// Whether this account, or one that it provisioned, has changed the role or credentials of
-    /// one of this account's approvers. A full list of provisioners implies the flag and omits it.
-    package var hasRemovedApprover = false
-    /// The time until which this owner does not count as a remaining owner, because another
-    /// partition is locking or deactivating the account.
-    package var departingUntil: WallTime = .zero
-
-    package init(role: Role? = nil) { self.role = role }
 
     /// Whether no further provisioner fits. A full list may be incomplete, because a restore or an
     /// earlier release can have met more provisioners.

@@ -2,48 +2,7 @@ package import MatrixModel
 package import Primitives
 package import Projections
 
-/// A service token, with which a program uses the admin API as the token's creator, but with the
-/// token's role. The row records the state of the cluster and of the creator's account, and the
-/// token ends when that state changes.
-package struct ServiceTokenRow: Row {
-    /// The MAC of the token. The token itself is not stored.
-    package var mac: [UInt8]
-    package var name: String
-    package var role: Role
-    package var creator: UserID
-    package var createdAt: WallTime
-    package var expiresAt: WallTime
-    package var binding: Binding
-
-    /// Three counters that only increase, so a token that has ended cannot become valid again.
-    package struct Binding: Sendable, Hashable {
-        /// The cluster's timeline. A restore may have lost the revocation of the token.
-        package var timelineNumber: UInt64
-        /// The creator's `RoleRow.roleGeneration`.
-        package var roleGeneration: UInt64
-        /// The creator's `Factors.revocationCount`.
-        package var revocationCount: UInt64
-
-        package init(timelineNumber: UInt64, roleGeneration: UInt64, revocationCount: UInt64) {
-            self.timelineNumber = timelineNumber
-            self.roleGeneration = roleGeneration
-            self.revocationCount = revocationCount
-        }
-    }
-
-    package init(
-        mac: [UInt8],
-        name: String,
-        role: Role,
-        creator: UserID,
-        createdAt: WallTime,
-        expiresAt: WallTime,
-        binding: Binding
-    ) {
-        (self.mac, self.name, self.role, self.creator) = (mac, name, role, creator)
-        (self.createdAt, self.expiresAt, self.binding) = (createdAt, expiresAt, binding)
-    }
-
+extension ServiceTokenRow {
     /// Returns the public ID of the token that has this MAC.
     package static func id(ofMAC mac: [UInt8]) -> String { hexadecimal(mac.prefix(8)) }
 
@@ -58,32 +17,6 @@ package struct ServiceTokenRow: Row {
 
     /// The name of the token's role in commands and audit entries.
     package var roleName: String { isForSCIM ? Self.scimRoleName : role.name }
-
-    package func encode(into writer: inout ByteWriter) {
-        writer.blob(mac)
-        writer.string(name)
-        writer.u8(role.rawValue)
-        writer.string(creator)
-        writer.varint(createdAt)
-        writer.varint(expiresAt)
-        writer.varint(binding.timelineNumber)
-        writer.varint(binding.roleGeneration)
-        writer.varint(binding.revocationCount)
-    }
-
-    package init(from reader: inout ByteReader) throws(DecodeError) {
-        mac = Array(try reader.blob())
-        name = try reader.string()
-        role = try Role(from: &reader)
-        creator = try reader.string()
-        createdAt = try reader.wallTime()
-        expiresAt = try reader.wallTime()
-        binding = Binding(
-            timelineNumber: try reader.varint(),
-            roleGeneration: try reader.varint(),
-            revocationCount: try reader.varint()
-        )
-    }
 }
 
 extension StateKeys {
@@ -104,40 +37,17 @@ extension StateReader {
     }
 }
 
-/// A fact that creates or deletes a service token.
-package struct ServiceTokenSet: RowReplacement {
-    package static var kind: UInt8 { 180 }
+extension ServiceTokenSet {
     package var restoreRule: RestoreRule { .undo }
-    package var id: String
-    /// Nil deletes the token.
-    package var row: ServiceTokenRow?
-
-    package init(id: String, row: ServiceTokenRow?) {
-        self.id = id
-        self.row = row
-    }
 
     package func key(in keys: StateKeys) -> RowKey<ServiceTokenRow> { keys.serviceToken(id) }
 }
 
-/// A command that creates or revokes a service token. A creation also deletes ended tokens.
-package struct SetServiceToken: CommandPayload {
+extension SetServiceToken {
     package static let perUserMax = 20
     package static let totalMax = 1_000
     package static let nameBytesMax = 64
     private static let endedRemovedMax = 100
-
-    package var change: ServiceTokenSet
-
-    package init(_ change: ServiceTokenSet) { self.change = change }
-
-    package static var kind: UInt8 { 180 }
-
-    package func encode(into writer: inout ByteWriter) { change.encode(into: &writer) }
-
-    package init(from reader: inout ByteReader) throws(DecodeError) {
-        change = try ServiceTokenSet(from: &reader)
-    }
 
     package var scopes: [ByteString] { ["service tokens"] }
     package var isAllowedOnLowDisk: Bool { change.row == nil }

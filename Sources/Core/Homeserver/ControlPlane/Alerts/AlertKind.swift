@@ -50,41 +50,12 @@ package enum AlertKind: String, Sendable, CaseIterable {
             .lowest
         }
     }
-
-    /// Decodes a kind from its raw value.
-    package init(from reader: inout ByteReader) throws(DecodeError) {
-        let name: String = try reader.string()
-        guard let kind = AlertKind(rawValue: name) else { throw .invalid("unknown alert kind") }
-        self = kind
-    }
 }
 
-/// The identity of an alert: its kind and the object that it is about.
-package struct AlertKey: Hashable, Sendable, Comparable {
+extension AlertKey {
     package static let targetBytesMax = 512
-
-    package let kind: AlertKind
-    /// A node name, a backup target, an integration or a detection. Empty for the whole cluster.
-    package let target: ByteString
-
-    package init(_ kind: AlertKind, _ target: ByteString = "") {
-        self.kind = kind
-        self.target = target
-    }
 
     package static func < (left: AlertKey, right: AlertKey) -> Bool {
         (left.kind.rawValue, left.target) < (right.kind.rawValue, right.target)
-    }
-
-    /// Appends the kind and the target.
-    package func encode(into writer: inout ByteWriter) {
-        writer.string(kind.rawValue)
-        writer.string(target)
-    }
-
-    /// Decodes the kind and the target.
-    package init(from reader: inout ByteReader) throws(DecodeError) {
-        kind = try AlertKind(from: &reader)
-        target = try reader.string()
     }
 }

@@ -109,7 +109,7 @@ extension FactorChange {
         case .addAppPassword: "app password added"
         case .removeAppPassword, .discardAppPassword: "app password removed"
         case .signOutDevices: "sessions and app passwords revoked"
-        case .link(let identity, _): "\(identity.provider) identity linked"
+        case .link(let identity), .linkByUser(let identity): "\(identity.provider) identity linked"
         case .unlink(let identity): "\(identity.provider) identity unlinked"
         case .useAuthenticator, .usePasskey, .useAppPassword, .setIdentityStatus, .approve: nil
         }

@@ -2,16 +2,6 @@ package import AuditLog
 package import Primitives
 package import Projections
 
-/// The stored Merkle tree over all entries of the audit log.
-package struct AuditTreeRow: Row {
-    package var tree: MerkleTree
-    package init(_ tree: MerkleTree) { self.tree = tree }
-    package func encode(into writer: inout ByteWriter) { tree.encode(into: &writer) }
-    package init(from reader: inout ByteReader) throws(DecodeError) {
-        tree = try MerkleTree(from: &reader)
-    }
-}
-
 extension StateKeys {
     /// The key of the audit entry with this zero-based leaf index. Entry numbers that are shown to
     /// users start at 1.
@@ -46,21 +36,11 @@ extension StateReader {
     }
 }
 
-/// A fact that appends one entry to the audit log. Other partitions send it to the audit partition
-/// as an outbox message.
-package struct AuditEntryAdded: PartitionMessage {
-    package static var kind: UInt8 { 120 }
+extension AuditEntryAdded {
     package var restoreRule: RestoreRule { .keepAuditLog }
     package var recoveryRule: RecoveryRule { .receiverSurvives }
-    package var leaf: [UInt8]
 
-    package init(leaf: [UInt8]) { self.leaf = leaf }
     package init(_ entry: AuditEntry) { leaf = entry.encoded }
-
-    package func encode(into writer: inout ByteWriter) { writer.blob(leaf) }
-    package init(from reader: inout ByteReader) throws(DecodeError) {
-        leaf = Array(try reader.blob())
-    }
 
     package var scopes: [ByteString] { [] }
 

@@ -1,22 +1,9 @@
-import Projections
 import AuditLog
 import MatrixModel
 package import Primitives
+import Projections
 
-/// A wrapper that commits a command and its audit entry atomically, in one log entry.
-///
-/// If the command changes nothing, no audit entry is written.
-package struct Audited: CommandPayload {
-    package var draft: AuditEntryDraft
-    package var action: Command.Action
-
-    package init(_ action: Command.Action, _ draft: AuditEntryDraft) {
-        self.action = action
-        self.draft = draft
-    }
-
-    package static var kind: UInt8 { 120 }
-
+extension Audited {
     package func encode(into writer: inout ByteWriter) {
         draft.encode(into: &writer)
         Command.write(action.payload, into: &writer)
@@ -46,13 +33,7 @@ package struct Audited: CommandPayload {
     }
 }
 
-/// A command that records audit events that do not belong to another command. It must be sent to
-/// the audit partition or to a region's partition, which queues the entries.
-package struct RecordAuditEvents: CommandPayload {
-    package var drafts: [AuditEntryDraft]
-    package init(_ drafts: [AuditEntryDraft]) { self.drafts = drafts }
-
-    package static var kind: UInt8 { 121 }
+extension RecordAuditEvents {
     /// The command may use the disk reserve, because an action that frees space must be audited
     /// first.
     package static var isUrgent: Bool { true }
@@ -64,17 +45,6 @@ package struct RecordAuditEvents: CommandPayload {
         guard let event = drafts.first?.event else { return nil }
         let isCounted = event.details.contains { $0.name == "count" }
         return isCounted ? "counted events" : event.actor ?? event.subject
-    }
-
-    package func encode(into writer: inout ByteWriter) {
-        writer.varint(drafts.count)
-        for draft in drafts { draft.encode(into: &writer) }
-    }
-
-    package init(from reader: inout ByteReader) throws(DecodeError) {
-        drafts = try reader.list(limit: Command.itemsMax) { reader throws(DecodeError) in
-            try AuditEntryDraft(from: &reader)
-        }
     }
 
     package func decide(

@@ -3,55 +3,13 @@ import Encryption
 package import Primitives
 package import Projections
 
-/// A command that reports the frequent events, such as failed logins, that one node has counted.
-///
-/// The audit partition sums the counts of all nodes. Once every node has had time to report, it
-/// writes one audit entry for each kind of event, account, network and minute. A command without
-/// counts only writes the entries and hourly summaries that are due.
-package struct CountAuditEvents: CommandPayload {
-    /// The number of equal events for one account and network in one minute.
-    package struct EventCount: Hashable, Sendable {
-        /// The start of the minute in which the events occurred.
-        package var time: WallTime
-        package var count: UInt64
-        package var draft: AuditEntryDraft
-
-        package init(time: WallTime, count: UInt64, draft: AuditEntryDraft) {
-            self.time = time
-            self.count = count
-            self.draft = draft
-        }
-    }
-
+extension CountAuditEvents {
     package static let minute: UInt64 = 60_000
     /// The time to wait for reports after the end of a minute, in milliseconds.
     private static let gracePeriod: UInt64 = 15_000
     fileprivate static let metadataPrefix = "failures/"
 
-    package var counts: [EventCount]
-    package init(_ counts: [EventCount]) { self.counts = counts }
-
-    package static var kind: UInt8 { 125 }
     package var scopes: [ByteString] { [ByteString(Self.metadataPrefix)] }
-
-    package func encode(into writer: inout ByteWriter) {
-        writer.varint(counts.count)
-        for counted in counts {
-            writer.varint(counted.time)
-            writer.varint(counted.count)
-            counted.draft.encode(into: &writer)
-        }
-    }
-
-    package init(from reader: inout ByteReader) throws(DecodeError) {
-        counts = try reader.list(limit: Command.itemsMax) { reader throws(DecodeError) in
-            EventCount(
-                time: try reader.wallTime(),
-                count: try reader.varint(),
-                draft: try AuditEntryDraft(from: &reader)
-            )
-        }
-    }
 
     package func decide(
         in decider: inout Decider,

@@ -3,35 +3,11 @@ package import Encryption
 package import Primitives
 package import Projections
 
-/// A command that expires the oldest audit entries and records the expiry as a new entry. It must
-/// be sent to the audit partition.
-package struct ExpireAuditEntries: CommandPayload {
-    /// The result of `StateReader.expirableAuditCount`.
-    package var count: UInt64
-    /// The partition's applied index before the caller read the legal holds. See `FenceDeletions`.
-    package var checkedAt: LogIndex
-
-    package init(count: UInt64, checkedAt: LogIndex) {
-        self.count = count
-        self.checkedAt = checkedAt
-    }
-
-    package static var kind: UInt8 { 127 }
+extension ExpireAuditEntries {
     package static var storesResult: Bool { false }
     package static var isUrgent: Bool { true }
     package var isAllowedOnLowDisk: Bool { true }
     package var scopes: [ByteString] { [ByteString(SetAuditRetention.metadataName)] }
-
-    package func encode(into writer: inout ByteWriter) {
-        writer.varint(count)
-        writer.varint(checkedAt.raw)
-    }
-
-    package init(from reader: inout ByteReader) throws(DecodeError) {
-        count = try reader.varint()
-        let index: UInt64 = try reader.varint()
-        checkedAt = LogIndex(index)
-    }
 
     package func decide(in decider: inout Decider, _ context: DecisionContext) throws -> Decision {
         if let fenced = decider.fenceDecision(checkedAt: checkedAt, context) { return fenced }
@@ -53,21 +29,12 @@ package struct ExpireAuditEntries: CommandPayload {
     }
 }
 
-/// A fact that replaces the first `count` audit entries by their leaf hashes. The Merkle tree does
-/// not change, so every earlier checkpoint and proof stays valid. The next entry is the
-/// `ExpiryRecord`.
-package struct AuditEntriesExpired: FactPayload {
+extension AuditEntriesExpired {
     /// The names of the audit metadata that this fact writes.
     static let countName = "expired"
     static let recordName = "expiry record"
 
-    package static var kind: UInt8 { 124 }
     package var restoreRule: RestoreRule { .keepAuditLog }
-    package var count: UInt64
-    package init(count: UInt64) { self.count = count }
-
-    package func encode(into writer: inout ByteWriter) { writer.varint(count) }
-    package init(from reader: inout ByteReader) throws(DecodeError) { count = try reader.varint() }
 
     package func apply(into rows: inout Projector, at position: FactPosition) throws {
         let first = try rows[rows.keys.expiredAuditCount]?.value ?? 0

@@ -1,62 +1,14 @@
 package import AuditLog
 package import Encryption
-import MatrixModel
 package import Primitives
 package import Projections
 
-/// A command that keeps audit entries readable after their monthly keys are destroyed, or ends that
-/// protection. It must be sent to the audit partition.
-///
-/// All users share a monthly key. To preserve only the entries that a legal hold covers, the leader
-/// stores a copy of their per-entry keys, encrypted with a newer monthly key and the same user keys.
-package struct HoldAuditEntries: CommandPayload {
-    /// The change to the copies of the per-entry keys.
-    package enum Change: Hashable, Sendable {
-        /// Stores the copies under the details key of a month.
-        case preserve(under: MonthKeys)
-        /// Deletes the copies. See `FenceDeletions`.
-        case release(checkedAt: LogIndex)
-    }
-
+extension HoldAuditEntries {
     package static let countMax = 256
     fileprivate static let metadataPrefix = "held/"
 
-    /// The leaf indexes of up to `countMax` entries.
-    package var indexes: [UInt64]
-    package var change: Change
-
-    package init(_ indexes: [UInt64], _ change: Change) {
-        (self.indexes, self.change) = (indexes, change)
-    }
-
-    package static var kind: UInt8 { 128 }
     package static var storesResult: Bool { false }
     package var scopes: [ByteString] { [ByteString(Self.metadataPrefix)] }
-
-    package func encode(into writer: inout ByteWriter) {
-        writer.varint(indexes.count)
-        for index in indexes { writer.varint(index) }
-        switch change {
-        case .preserve(let month):
-            writer.bool(true)
-            month.encode(into: &writer)
-        case .release(let checkedAt):
-            writer.bool(false)
-            writer.varint(checkedAt.raw)
-        }
-    }
-
-    package init(from reader: inout ByteReader) throws(DecodeError) {
-        indexes = try reader.list(limit: Self.countMax) { reader throws(DecodeError) in
-            try reader.varint()
-        }
-        if try reader.bool() {
-            change = .preserve(under: try MonthKeys(from: &reader))
-        } else {
-            let index: UInt64 = try reader.varint()
-            change = .release(checkedAt: LogIndex(index))
-        }
-    }
 
     package func decide(in decider: inout Decider, _ context: DecisionContext) throws -> Decision {
         func fact(_ index: UInt64, _ bytes: [UInt8]) -> Fact {

@@ -1,25 +1,10 @@
 package import Primitives
 package import Projections
 
-/// The IDs of the keys that encrypt personal data in one month of audit entries.
-///
-/// An audit month has 30 days, counted from the Unix epoch.
-package struct MonthKeys: Row, Hashable {
+extension MonthKeys {
     private static let length = 30 * millisecondsPerDay
     /// The number of days for which the `details` key is kept after the end of its month.
     private static let detailsDays: UInt64 = 60
-
-    package var month: UInt64
-    /// The ID of the key that encrypts the identities of those who performed privileged actions.
-    package var names: UInt64
-    /// The ID of the key that encrypts all other personal data.
-    package var details: UInt64
-
-    package init(month: UInt64, names: UInt64, details: UInt64) {
-        self.month = month
-        self.names = names
-        self.details = details
-    }
 
     package static func month(at time: WallTime) -> UInt64 { time.milliseconds / length }
 
@@ -45,16 +30,6 @@ package struct MonthKeys: Row, Hashable {
             }
         }
     }
-
-    package func encode(into writer: inout ByteWriter) {
-        for number in [month, names, details] { writer.varint(number) }
-    }
-
-    package init(from reader: inout ByteReader) throws(DecodeError) {
-        month = try reader.varint()
-        names = try reader.varint()
-        details = try reader.varint()
-    }
 }
 
 extension StateKeys {
@@ -78,18 +53,9 @@ extension StateReader {
     }
 }
 
-/// A command that allocates the keys for an audit month, unless it has usable keys. It must be sent
-/// to the audit partition.
-package struct BeginAuditMonth: CommandPayload {
-    package var month: UInt64
-    package init(_ month: UInt64) { self.month = month }
-
-    package static var kind: UInt8 { 123 }
+extension BeginAuditMonth {
     package static var storesResult: Bool { false }
     package var scopes: [ByteString] { ["months"] }
-
-    package func encode(into writer: inout ByteWriter) { writer.varint(month) }
-    package init(from reader: inout ByteReader) throws(DecodeError) { month = try reader.varint() }
 
     package func decide(
         in decider: inout Decider,
@@ -106,17 +72,8 @@ package struct BeginAuditMonth: CommandPayload {
     }
 }
 
-/// A fact that records the keys of an audit month.
-package struct AuditMonthBegun: FactPayload {
-    package static var kind: UInt8 { 122 }
+extension AuditMonthBegun {
     package var restoreRule: RestoreRule { .keepAuditLog }
-    package var keys: MonthKeys
-    package init(_ keys: MonthKeys) { self.keys = keys }
-
-    package func encode(into writer: inout ByteWriter) { keys.encode(into: &writer) }
-    package init(from reader: inout ByteReader) throws(DecodeError) {
-        keys = try MonthKeys(from: &reader)
-    }
 
     package func apply(into rows: inout Projector, at position: FactPosition) throws {
         rows.put(rows.keys.monthKeys(keys.month, keys.names), keys)

@@ -1,21 +1,7 @@
 import MatrixModel
 package import Primitives
-import Projections
 
-/// A command that stores the result of a restore drill, so that every node can report it.
-package struct RecordDrill: CommandPayload {
-    package var fact: BackupDrilled
-
-    package init(_ fact: BackupDrilled) { self.fact = fact }
-
-    package static var kind: UInt8 { 74 }
-
-    package func encode(into writer: inout ByteWriter) { fact.encode(into: &writer) }
-
-    package init(from reader: inout ByteReader) throws(DecodeError) {
-        fact = try BackupDrilled(from: &reader)
-    }
-
+extension RecordDrill {
     package var scopes: [ByteString] { ["backups"] }
 
     package func decide(

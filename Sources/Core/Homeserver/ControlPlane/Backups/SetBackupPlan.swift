@@ -1,33 +1,10 @@
 import MatrixModel
 package import Primitives
-import Projections
 
-/// A command that starts or stops continuous backup to a target. Stopping does not delete the data
-/// in the target.
-package struct SetBackupPlan: CommandPayload {
+extension SetBackupPlan {
     /// The maximum number of targets. Each target is written separately.
     package static let targetsMax = 8
     package static let targetBytesMax = 1_024
-
-    package var target: String
-    /// The configuration, or nil to stop backups to the target.
-    package var plan: BackupPlan?
-
-    package init(target: String, plan: BackupPlan?) {
-        self.target = target
-        self.plan = plan
-    }
-
-    package static var kind: UInt8 { 73 }
-
-    package func encode(into writer: inout ByteWriter) {
-        BackupPlanSet(target: target, plan: plan).encode(into: &writer)
-    }
-
-    package init(from reader: inout ByteReader) throws(DecodeError) {
-        let fact = try BackupPlanSet(from: &reader)
-        self.init(target: fact.target, plan: fact.plan)
-    }
 
     package var scopes: [ByteString] { ["backups"] }
     package var isAllowedOnLowDisk: Bool { plan == nil }

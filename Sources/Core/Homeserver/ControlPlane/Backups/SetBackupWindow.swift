@@ -1,31 +1,7 @@
 import MatrixModel
 package import Primitives
-import Projections
 
-/// A command that sets the number of days for which every point in time can be restored. It
-/// takes effect at once, and cancels a `ShortenBackupWindow` that is still waiting.
-package struct SetBackupWindow: CommandPayload {
-    package var days: UInt64
-    /// Whether the administrator has confirmed that the change may delete backups.
-    package var mayShorten: Bool
-
-    package init(days: UInt64, mayShorten: Bool) {
-        self.days = days
-        self.mayShorten = mayShorten
-    }
-
-    package static var kind: UInt8 { 246 }
-
-    package func encode(into writer: inout ByteWriter) {
-        writer.varint(days)
-        writer.bool(mayShorten)
-    }
-
-    package init(from reader: inout ByteReader) throws(DecodeError) {
-        days = try reader.varint()
-        mayShorten = try reader.bool()
-    }
-
+extension SetBackupWindow {
     package var scopes: [ByteString] { ["backups"] }
 
     package func decide(

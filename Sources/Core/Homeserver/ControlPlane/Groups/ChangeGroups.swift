@@ -2,17 +2,7 @@ package import MatrixModel
 package import Primitives
 import Projections
 
-/// A fact that stores or deletes a group, one of its members or one of its links.
-package enum GroupChanged: FactPayload {
-    /// Creates or renames a group.
-    case group(UserGroupRow)
-    /// Deletes a group with its members and its links.
-    case deletion(UserGroupID)
-    case member(UserGroupID, UserID, isMember: Bool)
-    /// Stores a link, or deletes it if the row is nil.
-    case link(UserGroupID, RoomID, GroupLinkRow?)
-
-    package static var kind: UInt8 { 101 }
+extension GroupChanged {
     package var restoreRule: RestoreRule { .narrowGroups(self) }
 
     /// The fact that deletes the row that this fact concerns.
@@ -22,41 +12,6 @@ package enum GroupChanged: FactPayload {
         case .deletion: self
         case .member(let id, let user, _): .member(id, user, isMember: false)
         case .link(let id, let room, _): .link(id, room, nil)
-        }
-    }
-
-    package func encode(into writer: inout ByteWriter) {
-        switch self {
-        case .group(let row):
-            writer.u8(0)
-            row.encode(into: &writer)
-        case .member(let id, let user, let isMember):
-            writer.u8(1)
-            writer.string(id)
-            writer.string(user)
-            writer.bool(isMember)
-        case .link(let id, let room, let row):
-            writer.u8(2)
-            writer.string(id)
-            writer.string(room)
-            writer.bool(row != nil)
-            row?.encode(into: &writer)
-        case .deletion(let id):
-            writer.u8(3)
-            writer.string(id)
-        }
-    }
-
-    package init(from reader: inout ByteReader) throws(DecodeError) {
-        switch try reader.u8() {
-        case 0: self = .group(try UserGroupRow(from: &reader))
-        case 1: self = try .member(reader.string(), reader.string(), isMember: reader.bool())
-        case 2:
-            let id: UserGroupID = try reader.string()
-            let room: RoomID = try reader.string()
-            self = .link(id, room, try reader.bool() ? try GroupLinkRow(from: &reader) : nil)
-        case 3: self = .deletion(try reader.string())
-        case let other: throw .unknownKind(UInt64(other))
         }
     }
 
@@ -78,30 +33,12 @@ package enum GroupChanged: FactPayload {
     }
 }
 
-/// A command that changes groups, members and links atomically.
-package struct ChangeGroups: CommandPayload {
+extension ChangeGroups {
     /// The maximum number of changes in one command.
     package static let changesMax = 2_000
     /// The maximum number of groups, including the built-in one.
     package static let groupsMax = 5_000
     private static let linksPerGroupMax = 500
-
-    package var changes: [GroupChanged]
-
-    package init(_ changes: [GroupChanged]) { self.changes = changes }
-
-    package static var kind: UInt8 { 101 }
-
-    package func encode(into writer: inout ByteWriter) {
-        writer.varint(changes.count)
-        for change in changes { change.encode(into: &writer) }
-    }
-
-    package init(from reader: inout ByteReader) throws(DecodeError) {
-        changes = try reader.list(limit: Self.changesMax) { reader throws(DecodeError) in
-            try GroupChanged(from: &reader)
-        }
-    }
 
     package var scopes: [ByteString] { ["groups"] }
     package var isAllowedOnLowDisk: Bool { changes.allSatisfy { $0 == $0.removal } }

@@ -36,65 +36,18 @@ package enum RemovalState: UInt8, Sendable, CaseIterable {
     case held, confirmed
 }
 
-/// The state of the removals of some users, which is nil if they have no record.
-package struct Removals: Hashable, Sendable {
-    private static let usersMax = 1_000
-
-    let kind: RemovalKind
-    let state: RemovalState?
-    let users: [UserID]
-
-    package init(_ kind: RemovalKind, _ state: RemovalState?, _ users: [UserID]) {
-        (self.kind, self.state, self.users) = (kind, state, users)
-    }
+extension Removals {
+    static let usersMax = 1_000
 
     /// The parts that fit into one command each. If there are several, each part exceeds every limit,
     /// so that the rest of an interrupted change cannot pass as a small one.
     var parts: [Removals] {
         users.evenBatches(ofAtMost: Self.usersMax).map { Removals(kind, state, $0) }
     }
-
-    func encode(into writer: inout ByteWriter) {
-        writer.u8(kind.rawValue)
-        writer.u8(state?.rawValue ?? 0)
-        writer.varint(users.count)
-        for user in users { writer.string(user) }
-    }
-
-    init(from reader: inout ByteReader) throws(DecodeError) {
-        let (first, second) = (try reader.u8(), try reader.u8())
-        let state = RemovalState(rawValue: second)
-        guard let kind = RemovalKind(rawValue: first), state != nil || second == 0 else {
-            throw .invalid("unknown kind or state of a removal")
-        }
-        (self.kind, self.state) = (kind, state)
-        users = try reader.list(limit: Self.usersMax) { reader throws(DecodeError) -> UserID in
-            try reader.string()
-        }
-    }
 }
 
-/// A fact that stores or deletes the decisions about removals.
-package struct RemovalsSet: FactPayload {
-    package static var kind: UInt8 { 187 }
+extension RemovalsSet {
     package var restoreRule: RestoreRule { .keepHeldLocks(self) }
-
-    let removals: Removals
-    let time: WallTime
-
-    package init(_ removals: Removals, at time: WallTime) {
-        (self.removals, self.time) = (removals, time)
-    }
-
-    package func encode(into writer: inout ByteWriter) {
-        removals.encode(into: &writer)
-        writer.varint(time)
-    }
-
-    package init(from reader: inout ByteReader) throws(DecodeError) {
-        removals = try Removals(from: &reader)
-        time = try reader.wallTime()
-    }
 
     package func apply(into rows: inout Projector, at position: FactPosition) throws {
         for user in removals.users {
@@ -111,16 +64,7 @@ package struct RemovalsSet: FactPayload {
     }
 }
 
-/// A command that records decisions about removals in the control partition.
-///
-/// The state `allowed` is a request. It leaves earlier decisions unchanged, and holds all new users
-/// if they and the users of the last hour exceed the limit.
-package struct ScreenRemovals: CommandPayload {
-    package static var kind: UInt8 { 187 }
-
-    let removals: Removals
-    let population: Int
-
+extension ScreenRemovals {
     /// Returns the commands for any number of users.
     ///
     /// - Parameter population: The number of users who could be removed, which sets the limit.
@@ -133,16 +77,6 @@ package struct ScreenRemovals: CommandPayload {
 
     private init(_ removals: Removals, among population: Int) {
         (self.removals, self.population) = (removals, min(population, RemovalKind.populationMax))
-    }
-
-    package func encode(into writer: inout ByteWriter) {
-        removals.encode(into: &writer)
-        writer.varint(population)
-    }
-
-    package init(from reader: inout ByteReader) throws(DecodeError) {
-        removals = try Removals(from: &reader)
-        population = try reader.count(limit: RemovalKind.populationMax)
     }
 
     package var scopes: [ByteString] { ["removals"] }

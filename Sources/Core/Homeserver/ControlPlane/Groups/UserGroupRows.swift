@@ -5,8 +5,7 @@ package import Projections
 /// The ID of a group of users. It survives a rename and is never reused.
 package typealias UserGroupID = RandomID<UserGroupRow>
 
-/// A group of users in the control partition. Its members and its links are separate rows.
-package struct UserGroupRow: Row {
+extension UserGroupRow {
     /// The origin of a group's members.
     package enum Source: UInt8, Sendable {
         case builtIn = 0
@@ -37,33 +36,6 @@ package struct UserGroupRow: Row {
     /// The maximum length of `externalID`.
     package static let externalIDBytesMax = 255
 
-    package let id: UserGroupID
-    package var name: String
-    package let source: Source
-    /// The identifier of the group at its source. A source never finds its groups by name.
-    package var externalID: String
-
-    package init(id: UserGroupID, name: String, source: Source = .local, externalID: String = "") {
-        (self.id, self.name, self.source) = (id, name, source)
-        self.externalID = externalID
-    }
-
-    package func encode(into writer: inout ByteWriter) {
-        writer.string(id)
-        writer.string(name)
-        writer.u8(source.rawValue)
-        writer.string(externalID)
-    }
-
-    package init(from reader: inout ByteReader) throws(DecodeError) {
-        id = try reader.string()
-        name = try reader.string()
-        let number = try reader.u8()
-        guard let source = Source(rawValue: number) else { throw .unknownKind(UInt64(number)) }
-        self.source = source
-        externalID = try reader.string()
-    }
-
     /// Returns the form in which names are compared, which ignores ASCII case.
     package static func key(ofName name: String) -> ByteString {
         let bytes: [UInt8] = name.utf8.map { (0x41...0x5A).contains($0) ? $0 | 0x20 : $0 }
@@ -85,35 +57,6 @@ package struct UserGroupRow: Row {
         }
         guard key(ofName: name) == ByteString(allStaff.name) else { return nil }
         return "The name all-staff is reserved for the built-in group. Choose another name."
-    }
-}
-
-/// The settings of the link that makes the members of a group members of a room.
-package struct GroupLinkRow: Row {
-    /// The lowest power level of the members. Zero leaves their levels unchanged.
-    package var powerLevel: UInt8
-    /// Whether group members who joined the room in another way become managed.
-    package var adopts: Bool
-    /// Whether the link adds members while the room is private. A link to a public room needs no
-    /// approval, so it must not open the room after the room has become private.
-    package var opensPrivateRoom: Bool
-
-    package init(powerLevel: UInt8, adopts: Bool, opensPrivateRoom: Bool) {
-        (self.powerLevel, self.adopts, self.opensPrivateRoom) = (
-            powerLevel, adopts, opensPrivateRoom
-        )
-    }
-
-    package func encode(into writer: inout ByteWriter) {
-        writer.u8(powerLevel)
-        writer.bool(adopts)
-        writer.bool(opensPrivateRoom)
-    }
-
-    package init(from reader: inout ByteReader) throws(DecodeError) {
-        powerLevel = try reader.u8()
-        adopts = try reader.bool()
-        opensPrivateRoom = try reader.bool()
     }
 }
 

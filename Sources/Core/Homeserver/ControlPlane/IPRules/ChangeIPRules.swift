@@ -2,37 +2,13 @@ package import AuditLog
 import MatrixModel
 package import Primitives
 
-/// The role and address of a user who runs a remote CLI command.
-package struct Origin: Sendable, Hashable {
-    package var role: Role
-    package var address: IPNetwork
-
-    package init(_ role: Role, from address: IPNetwork) {
-        self.role = role
-        self.address = address
-    }
-
+extension Origin {
     fileprivate func passes(_ rules: IPRules, now: WallTime) -> Bool {
         rules.denyingScope(address, as: role, at: .admin, now: now) == nil
     }
-
-    fileprivate func encode(into writer: inout ByteWriter) {
-        writer.u8(role.rawValue)
-        address.encode(into: &writer)
-    }
-
-    fileprivate init(from reader: inout ByteReader) throws(DecodeError) {
-        role = try Role(from: &reader)
-        address = try IPNetwork(from: &reader)
-    }
 }
 
-/// A command that changes one IP rule set. A change that would lock out its author takes effect
-/// only temporarily, pending confirmation.
-///
-/// The leader performs this check, so that two concurrent changes cannot combine to lock out their
-/// author.
-package struct ChangeIPRules: CommandPayload {
+extension ChangeIPRules {
     /// The maximum number of allowed and denied networks in one rule set, in total.
     package static let networksMax = 20_000
     /// The result of a change that is pending confirmation.
@@ -47,39 +23,6 @@ package struct ChangeIPRules: CommandPayload {
         case remove = 3
         /// Deletes the rule set.
         case clear = 4
-    }
-
-    package var scope: IPRuleScope
-    package var edit: Edit
-    package var networks: Networks
-    /// The author, or nil for the local admin socket, to which IP rules do not apply.
-    package var author: Origin?
-
-    package init(_ scope: IPRuleScope, _ edit: Edit, _ networks: Networks, by author: Origin?) {
-        self.scope = scope
-        self.edit = edit
-        self.networks = networks
-        self.author = author
-    }
-
-    package static var kind: UInt8 { 150 }
-
-    package func encode(into writer: inout ByteWriter) {
-        scope.encode(into: &writer)
-        writer.u8(edit.rawValue)
-        networks.encode(into: &writer)
-        writer.bool(author != nil)
-        author?.encode(into: &writer)
-    }
-
-    package init(from reader: inout ByteReader) throws(DecodeError) {
-        scope = try IPRuleScope(from: &reader)
-        guard let edit = Edit(rawValue: try reader.u8()) else {
-            throw .invalid("unknown IP rule operation")
-        }
-        self.edit = edit
-        networks = try Networks(from: &reader)
-        author = try reader.bool() ? try Origin(from: &reader) : nil
     }
 
     package var scopes: [ByteString] { ["lists"] }
@@ -165,19 +108,7 @@ package struct ChangeIPRules: CommandPayload {
     }
 }
 
-/// A command that makes the pending IP rule change permanent. It proves that a user with the
-/// author's role still has access.
-package struct ConfirmIPRules: CommandPayload {
-    package var origin: Origin
-
-    package init(by origin: Origin) { self.origin = origin }
-
-    package static var kind: UInt8 { 151 }
-    package func encode(into writer: inout ByteWriter) { origin.encode(into: &writer) }
-    package init(from reader: inout ByteReader) throws(DecodeError) {
-        origin = try Origin(from: &reader)
-    }
-
+extension ConfirmIPRules {
     package var scopes: [ByteString] { ["lists"] }
     package var isAllowedOnLowDisk: Bool { true }
 

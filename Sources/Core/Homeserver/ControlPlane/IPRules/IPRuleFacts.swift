@@ -1,16 +1,5 @@
-package import Primitives
-
-/// A fact that replaces one IP rule set and cancels any change that is pending confirmation.
-package struct IPRulesChanged: FactPayload {
-    package static var kind: UInt8 { 150 }
+extension IPRulesChanged {
     package var restoreRule: RestoreRule { .narrowIPRules(self) }
-    package var list: IPRuleSet
-
-    package init(_ list: IPRuleSet) { self.list = list }
-    package func encode(into writer: inout ByteWriter) { list.encode(into: &writer) }
-    package init(from reader: inout ByteReader) throws(DecodeError) {
-        list = try IPRuleSet(from: &reader)
-    }
 
     package func apply(into rows: inout Projector, at position: FactPosition) throws {
         if list.isUnrestricted {
@@ -23,17 +12,8 @@ package struct IPRulesChanged: FactPayload {
     }
 }
 
-/// A fact that stores an IP rule change that is pending confirmation, replacing any earlier one.
-package struct PendingRuleChangeSet: FactPayload {
-    package static var kind: UInt8 { 151 }
+extension PendingRuleChangeSet {
     package var restoreRule: RestoreRule { .undo }
-    package var change: PendingRuleChange
-
-    package init(_ change: PendingRuleChange) { self.change = change }
-    package func encode(into writer: inout ByteWriter) { change.encode(into: &writer) }
-    package init(from reader: inout ByteReader) throws(DecodeError) {
-        change = try PendingRuleChange(from: &reader)
-    }
 
     package func apply(into rows: inout Projector, at position: FactPosition) throws {
         rows.put(rows.keys.pendingRuleChange, change)

@@ -20,50 +20,13 @@ package enum Listener: UInt8, CaseIterable, Sendable {
     }
 }
 
-/// The combination of role and listener to which an IP rule set applies.
-package struct IPRuleScope: Sendable, Hashable {
-    /// The role, or nil for all callers, including those who are not logged in.
-    package var role: Role?
-    /// The listener, or nil for all listeners.
-    package var listener: Listener?
-
-    package init(role: Role? = nil, listener: Listener? = nil) {
-        self.role = role
-        self.listener = listener
-    }
-
+extension IPRuleScope {
     /// The scope as text, such as `role=support listener=admin`. This text is also the key of the
     /// `ipRuleSet` row, so changing it or a role or listener name requires a new `RowLayout`.
     package var name: String { "role=\(role?.name ?? "any") listener=\(listener?.name ?? "any")" }
-
-    func encode(into writer: inout ByteWriter) {
-        writer.u8(role?.rawValue ?? 0)
-        writer.u8(listener?.rawValue ?? 0)
-    }
-
-    init(from reader: inout ByteReader) throws(DecodeError) {
-        let (rawRole, rawListener) = (try reader.u8(), try reader.u8())
-        self.init(role: Role(rawValue: rawRole), listener: Listener(rawValue: rawListener))
-        guard role != nil || rawRole == 0, listener != nil || rawListener == 0 else {
-            throw .invalid("unknown role or listener")
-        }
-    }
 }
 
-/// The IP allowlist and denylist of one scope. The denylist takes precedence.
-package struct IPRuleSet: Row, Hashable {
-    package var scope: IPRuleScope
-    /// The allowlist, or nil to allow all addresses. An empty list allows none, so removing a
-    /// network never widens access.
-    package var allowed: Networks?
-    package var denied: Networks
-
-    package init(_ scope: IPRuleScope, allowed: Networks? = nil, denied: Networks = Networks()) {
-        self.scope = scope
-        self.allowed = allowed
-        self.denied = denied
-    }
-
+extension IPRuleSet {
     /// Whether the rule set is equivalent to having no rules.
     package var isUnrestricted: Bool { allowed == nil && denied.all.isEmpty }
     var count: Int { (allowed?.all.count ?? 0) + denied.all.count }
@@ -84,50 +47,10 @@ package struct IPRuleSet: Row, Hashable {
             denied: denied.adding(other.denied)
         )
     }
-
-    package func encode(into writer: inout ByteWriter) {
-        scope.encode(into: &writer)
-        writer.bool(allowed != nil)
-        allowed?.encode(into: &writer)
-        denied.encode(into: &writer)
-    }
-
-    package init(from reader: inout ByteReader) throws(DecodeError) {
-        scope = try IPRuleScope(from: &reader)
-        allowed = try reader.bool() ? try Networks(from: &reader) : nil
-        denied = try Networks(from: &reader)
-    }
 }
 
-/// An IP rule change that would lock out its author, and therefore reverts unless it is confirmed.
-///
-/// It replaces the previous rule set until `endsAt`. Every reader checks the expiry itself, so the
-/// author regains access without a background task, a leader or a write.
-package struct PendingRuleChange: Row, Hashable {
+extension PendingRuleChange {
     package static let timeoutMilliseconds: UInt64 = 60_000
-
-    package var list: IPRuleSet
-    /// The role of the author.
-    package var role: Role
-    package var endsAt: WallTime
-
-    package init(_ list: IPRuleSet, by role: Role, endsAt: WallTime) {
-        self.list = list
-        self.role = role
-        self.endsAt = endsAt
-    }
-
-    package func encode(into writer: inout ByteWriter) {
-        list.encode(into: &writer)
-        writer.u8(role.rawValue)
-        writer.varint(endsAt)
-    }
-
-    package init(from reader: inout ByteReader) throws(DecodeError) {
-        list = try IPRuleSet(from: &reader)
-        role = try Role(from: &reader)
-        endsAt = try reader.wallTime()
-    }
 }
 
 /// All IP rule sets of the server. A request must pass every rule set whose scope matches it.

@@ -1,18 +1,7 @@
 package import MatrixModel
 package import Primitives
 
-/// A command that creates an account that only an application service can use.
-package struct CreateBridgedAccount: UserCommand {
-    package var userID: UserID
-
-    package init(userID: UserID) { self.userID = userID }
-
-    package static var kind: UInt8 { 170 }
-
-    package func encode(into writer: inout ByteWriter) { writer.string(userID) }
-
-    package init(from reader: inout ByteReader) throws(DecodeError) { userID = try reader.string() }
-
+extension CreateBridgedAccount {
     package var scopes: [ByteString] { [ByteString(userID)] }
 
     package func decide(
@@ -25,21 +14,8 @@ package struct CreateBridgedAccount: UserCommand {
     }
 }
 
-/// A command that adds a device for an application service. Unlike `AddDevice`, it accepts a
-/// bridged account, and it writes no audit entry of its own.
-package struct AddAppServiceDevice: UserCommand {
-    package var device: AddDevice
-
-    package init(_ device: AddDevice) { self.device = device }
-
-    package static var kind: UInt8 { 171 }
+extension AddAppServiceDevice {
     package var userID: UserID { device.userID }
-
-    package func encode(into writer: inout ByteWriter) { device.encode(into: &writer) }
-
-    package init(from reader: inout ByteReader) throws(DecodeError) {
-        device = try AddDevice(from: &reader)
-    }
 
     package var scopes: [ByteString] { device.scopes }
 

@@ -1,19 +1,8 @@
 package import Primitives
 import Projections
 
-/// A fact that stops or resumes all AI agents. It does not change which integrations are paused.
-package struct AgentsStopSet: FactPayload {
-    package static var kind: UInt8 { 161 }
+extension AgentsStopSet {
     package var restoreRule: RestoreRule { .keepAgentsStopped(self) }
-    package var isStopped: Bool
-
-    package init(isStopped: Bool) { self.isStopped = isStopped }
-
-    package func encode(into writer: inout ByteWriter) { writer.bool(isStopped) }
-
-    package init(from reader: inout ByteReader) throws(DecodeError) {
-        isStopped = try reader.bool()
-    }
 
     package func apply(into rows: inout Projector, at position: FactPosition) throws {
         let key = rows.keys.agentsStopped
@@ -23,20 +12,7 @@ package struct AgentsStopSet: FactPayload {
     }
 }
 
-/// A command that stops or resumes all AI agents, including those that are added later.
-package struct SetAgentsStopped: CommandPayload {
-    package var isStopped: Bool
-
-    package init(_ isStopped: Bool) { self.isStopped = isStopped }
-
-    package static var kind: UInt8 { 161 }
-
-    package func encode(into writer: inout ByteWriter) { writer.bool(isStopped) }
-
-    package init(from reader: inout ByteReader) throws(DecodeError) {
-        isStopped = try reader.bool()
-    }
-
+extension SetAgentsStopped {
     package var scopes: [ByteString] { ["integrations"] }
     /// A full disk must not prevent a stop.
     package static var isUrgent: Bool { true }

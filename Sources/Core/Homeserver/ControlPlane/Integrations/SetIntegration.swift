@@ -1,10 +1,8 @@
 package import MatrixModel
 package import Primitives
-import Projections
 
 /// A fact that stores or deletes an integration.
 package struct IntegrationSet: FactPayload {
-    package static var kind: UInt8 { 160 }
     package var restoreRule: RestoreRule { .keepIntegration(self) }
     package let id: IntegrationID
     /// The new row, or nil to delete the integration.
@@ -40,27 +38,11 @@ package struct IntegrationSet: FactPayload {
     }
 }
 
-/// A command that adds, changes or removes an integration.
-///
-/// A new row must have revision 1, and a changed row must have the stored revision plus one. A
-/// concurrent change therefore cannot undo a pause or a removal.
-package struct SetIntegration: CommandPayload {
+extension SetIntegration {
     package static let totalMax = 200
     package static let nameBytesMax = 64
     /// The characters of which the name of an integration consists.
     package static let nameAlphabet = "abcdefghijklmnopqrstuvwxyz0123456789._-"
-
-    package var change: IntegrationSet
-
-    package init(_ change: IntegrationSet) { self.change = change }
-
-    package static var kind: UInt8 { 160 }
-
-    package func encode(into writer: inout ByteWriter) { change.encode(into: &writer) }
-
-    package init(from reader: inout ByteReader) throws(DecodeError) {
-        change = try IntegrationSet(from: &reader)
-    }
 
     package var scopes: [ByteString] { ["integrations"] }
     /// A full disk must not prevent a pause, a removal or the replacement of a leaked secret.

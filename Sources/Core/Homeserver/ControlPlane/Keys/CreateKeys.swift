@@ -1,29 +1,7 @@
 import Encryption
 package import Primitives
-import Projections
 
-/// A command that generates a block of keys. The keys are durable in the key partition before the
-/// requesting partition receives their IDs.
-package struct CreateKeys: CommandPayload {
-    package var partition: PartitionID
-    package var count: Int
-    package init(partition: PartitionID, count: Int) {
-        self.partition = partition
-        self.count = count
-    }
-
-    package static var kind: UInt8 { 50 }
-
-    package func encode(into writer: inout ByteWriter) {
-        writer.u16(partition.raw)
-        writer.varint(count)
-    }
-
-    package init(from reader: inout ByteReader) throws(DecodeError) {
-        partition = PartitionID(try reader.u16())
-        count = try reader.count(limit: Command.itemsMax)
-    }
-
+extension CreateKeys {
     package static var storesResult: Bool { false }
     package var scopes: [ByteString] { [] }
     package var isAllowedOnLowDisk: Bool { true }

@@ -1,28 +1,8 @@
 package import Primitives
 
-/// A message that grants the key IDs `first ..< first + count` to the receiving partition. The keys
-/// are already durable.
-package struct KeyBlockGranted: PartitionMessage {
-    package static var kind: UInt8 { 63 }
+extension KeyBlockGranted {
     package var restoreRule: RestoreRule { .undo }
     package var recoveryRule: RecoveryRule { .requestedAgain }
-    package var first: UInt64
-    package var count: UInt64
-
-    package init(first: UInt64, count: UInt64) {
-        self.first = first
-        self.count = count
-    }
-
-    package func encode(into writer: inout ByteWriter) {
-        writer.varint(first)
-        writer.varint(count)
-    }
-
-    package init(from reader: inout ByteReader) throws(DecodeError) {
-        first = try reader.varint()
-        count = try reader.varint()
-    }
 
     package func apply(
         into rows: inout Projector,

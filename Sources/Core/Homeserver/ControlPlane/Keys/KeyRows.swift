@@ -1,29 +1,6 @@
-package import Primitives
 package import Projections
 
-/// The progress of the key partition in making destroyed keys unrecoverable, which it does by
-/// re-wrapping the live keys.
-package struct KeyErasureRow: Row {
-    /// The highest wrap epoch under which any destroyed key was ever wrapped, or 0 if no key was
-    /// destroyed.
-    ///
-    /// While any node's copy of the cluster's key ring contains this or an earlier epoch, an old
-    /// copy of the destroyed key could still be unwrapped.
-    package var destroyedUnder: UInt32 = 0
-    /// The wrap epoch of the latest re-wrap, or 0 before the first.
-    package var epoch: UInt32 = 0
-    /// The log index of the `KeyLogBegun` fact of the latest re-wrap.
-    package var begunAt: LogIndex = .zero
-    /// The first key ID that the re-wrap does not need to cover.
-    package var end: UInt64 = 0
-    /// The highest key ID that has been re-wrapped.
-    package var through: UInt64 = 0
-    package var isComplete = false
-    /// The wrap keys that removed nodes may still hold.
-    package var retired = WrapKeysRetired()
-
-    package init() {}
-
+extension KeyErasureRow {
     /// The highest wrap epoch that must be replaced and deleted, or 0 if there is none.
     package var obsoleteThrough: UInt32 { max(destroyedUnder, retired.epoch) }
 
@@ -32,49 +9,9 @@ package struct KeyErasureRow: Row {
     package func excludes(removedNodes count: UInt32) -> Bool {
         retired.removedNodes >= count && (retired.epoch == 0 || epoch > retired.epoch)
     }
-
-    package func encode(into writer: inout ByteWriter) {
-        writer.u32(destroyedUnder)
-        writer.u32(epoch)
-        writer.u64(begunAt.raw)
-        writer.varint(end)
-        writer.varint(through)
-        writer.bool(isComplete)
-        retired.encode(into: &writer)
-    }
-
-    package init(from reader: inout ByteReader) throws(DecodeError) {
-        destroyedUnder = try reader.u32()
-        epoch = try reader.u32()
-        begunAt = LogIndex(try reader.u64())
-        end = try reader.varint()
-        through = try reader.varint()
-        isComplete = try reader.bool()
-        retired = try WrapKeysRetired(from: &reader)
-    }
 }
 
-/// The key IDs that a partition may still allocate, as half-open ranges in order of use.
-package struct KeyBlockRow: Row {
-    package var ranges: [Range<UInt64>]
-    package init(ranges: [Range<UInt64>] = []) { self.ranges = ranges }
-    package func encode(into writer: inout ByteWriter) {
-        writer.varint(ranges.count)
-        for range in ranges {
-            writer.varint(range.lowerBound)
-            writer.varint(range.upperBound)
-        }
-    }
-    package init(from reader: inout ByteReader) throws(DecodeError) {
-        ranges = []
-        for _ in 0..<(try reader.count(limit: 1_024)) {
-            let first = try reader.varint()
-            let end = try reader.varint()
-            guard first <= end else { throw .invalid("a key block ends before it starts") }
-            ranges.append(first..<end)
-        }
-    }
-
+extension KeyBlockRow {
     /// Removes `keyID` and all earlier IDs from the block.
     package mutating func use(_ keyID: UInt64) {
         while let first = ranges.first, keyID >= first.lowerBound {

@@ -1,28 +1,8 @@
 import Encryption
-package import Primitives
 import Projections
 
-/// A fact that permanently destroys keys.
-package struct KeysDestroyed: FactPayload {
-    package static var kind: UInt8 { 71 }
+extension KeysDestroyed {
     package var restoreRule: RestoreRule { .keepKeys }
-    package var keyIDs: [UInt64]
-
-    package init(keyIDs: [UInt64]) {
-        self.keyIDs = keyIDs
-    }
-
-    package func encode(into writer: inout ByteWriter) {
-        writer.varint(keyIDs.count)
-        for each in keyIDs { writer.varint(each) }
-    }
-
-    package init(from reader: inout ByteReader) throws(DecodeError) {
-        keyIDs = []
-        for _ in 0..<(try reader.count(limit: EntryBody.factsMax)) {
-            keyIDs.append(try reader.varint())
-        }
-    }
 
     package func apply(
         into rows: inout Projector,

@@ -3,33 +3,7 @@ import MatrixModel
 package import Primitives
 import Projections
 
-/// A command that performs one step of re-wrapping the key partition's live keys under the current
-/// wrap epoch.
-///
-/// Destroying a key is final only when nothing that survives can unwrap it. The key partition
-/// therefore writes its complete state again under a newer wrap epoch, after which the earlier log
-/// and the older epochs can be deleted. Each step continues from the progress in the state store.
-package struct RewrapKeys: CommandPayload {
-    package var epoch: UInt32
-    /// The maximum number of keys in one step.
-    package var limit: Int
-    package init(epoch: UInt32, limit: Int) {
-        self.epoch = epoch
-        self.limit = limit
-    }
-
-    package static var kind: UInt8 { 52 }
-
-    package func encode(into writer: inout ByteWriter) {
-        writer.u32(epoch)
-        writer.varint(limit)
-    }
-
-    package init(from reader: inout ByteReader) throws(DecodeError) {
-        epoch = try reader.u32()
-        limit = try reader.count(limit: Command.itemsMax)
-    }
-
+extension RewrapKeys {
     package static var storesResult: Bool { false }
     package var scopes: [ByteString] { ["keys restated"] }
     package var isAllowedOnLowDisk: Bool { true }

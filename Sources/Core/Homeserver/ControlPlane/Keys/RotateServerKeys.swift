@@ -1,30 +1,7 @@
 import Encryption
 package import Primitives
 
-/// A command that adds a `ServerKeyGeneration`. It must be sent to the key partition.
-package struct RotateServerKeys: CommandPayload {
-    /// Whether to mark all existing generations as compromised.
-    package var isCompromised: Bool
-    /// The number of removed nodes. The command waits until their wrap keys are out of use.
-    package var removedNodes: UInt32
-
-    package init(isCompromised: Bool, removedNodes: UInt32) {
-        self.isCompromised = isCompromised
-        self.removedNodes = removedNodes
-    }
-
-    package static var kind: UInt8 { 210 }
-
-    package func encode(into writer: inout ByteWriter) {
-        writer.bool(isCompromised)
-        writer.u32(removedNodes)
-    }
-
-    package init(from reader: inout ByteReader) throws(DecodeError) {
-        isCompromised = try reader.bool()
-        removedNodes = try reader.u32()
-    }
-
+extension RotateServerKeys {
     // The key partition's log is compacted without results. A repetition adds another generation.
     package static var storesResult: Bool { false }
     package var scopes: [ByteString] { ["server keys"] }

@@ -1,17 +1,7 @@
 import Encryption
-package import Primitives
 package import Projections
 
-/// An index entry for a server key generation after the first.
-///
-/// The generation's secret is an ordinary wrapped key, whose header contains all fields of this
-/// row. Re-wraps, backups and restores therefore preserve generations like any other key.
-package struct ServerKeyGenerationRow: Row, Hashable {
-    package var keyID: UInt64
-    package var number: UInt32
-    /// Whether all earlier generations are compromised.
-    package var followsCompromise: Bool
-
+extension ServerKeyGenerationRow {
     /// Returns nil unless `wrapped` is the secret of a generation.
     init?(wrapped: [UInt8]) {
         guard let header = try? WrappedHeader(of: wrapped[...]), header.kind.isServerKeyGeneration
@@ -19,18 +9,6 @@ package struct ServerKeyGenerationRow: Row, Hashable {
         keyID = header.id.raw
         number = header.keyEpoch
         followsCompromise = header.kind == .serverAfterCompromise
-    }
-
-    package func encode(into writer: inout ByteWriter) {
-        writer.varint(keyID)
-        writer.u32(number)
-        writer.bool(followsCompromise)
-    }
-
-    package init(from reader: inout ByteReader) throws(DecodeError) {
-        keyID = try reader.varint()
-        number = try reader.u32()
-        followsCompromise = try reader.bool()
     }
 }
 

@@ -1,47 +1,7 @@
 import MatrixModel
 package import Primitives
-import Projections
 
-/// A command that admits a machine with a valid join token as a new node. It is idempotent, and its
-/// result is the node ID.
-package struct AdmitNode: CommandPayload {
-    /// The SHA-256 hash of the token's secret.
-    package var tokenHash: [UInt8]
-    /// The machine's public key, by which other nodes identify it. The machine has proved that it
-    /// holds the private key.
-    package var key: [UInt8]
-    package var address: String
-    /// The feature levels at which the machine's release can run.
-    package var levels: ClosedRange<FeatureLevel>
-
-    package init(
-        tokenHash: [UInt8],
-        key: [UInt8],
-        address: String,
-        levels: ClosedRange<FeatureLevel>
-    ) {
-        self.tokenHash = tokenHash
-        self.key = key
-        self.address = address
-        self.levels = levels
-    }
-
-    package static var kind: UInt8 { 72 }
-
-    package func encode(into writer: inout ByteWriter) {
-        writer.blob(tokenHash)
-        writer.blob(key)
-        writer.string(address)
-        writer.featureLevels(levels)
-    }
-
-    package init(from reader: inout ByteReader) throws(DecodeError) {
-        tokenHash = Array(try reader.blob())
-        key = Array(try reader.blob())
-        address = try reader.string()
-        levels = try reader.featureLevels()
-    }
-
+extension AdmitNode {
     package var scopes: [ByteString] { ["nodes"] }
     package var isAllowedOnLowDisk: Bool { true }
     /// A full disk must not prevent the move to larger nodes.

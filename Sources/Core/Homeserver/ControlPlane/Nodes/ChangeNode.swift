@@ -2,68 +2,7 @@ import MatrixModel
 package import Primitives
 import Projections
 
-/// A command that changes the membership of the cluster.
-///
-/// The leaders of all partitions then add replicas on new nodes and replace the replicas of drained
-/// and removed nodes (`Placement`).
-package struct ChangeNode: CommandPayload {
-    /// A change to the membership of one node.
-    package enum Change: Hashable, Sendable {
-        /// Adds the node or updates its description. This also cancels a drain. A node that has a
-        /// region keeps its region and zone.
-        case join(NodeDescription)
-        /// Sets the region and zone, which may be empty, and changes nothing else.
-        case label(region: String, zone: String)
-        case drain
-        case remove
-        /// Records that a removed node can no longer decrypt anything, as reported by the node or
-        /// by the administrator who destroyed its disk.
-        case keyRingsDestroyed
-    }
-
-    package var node: NodeID
-    package var change: Change
-
-    package init(_ node: NodeID, _ change: Change) {
-        self.node = node
-        self.change = change
-    }
-
-    package static var kind: UInt8 { 70 }
-    package static var version: UInt8 { NodeDescription.version }
-    /// The encoding of `label`. The other changes are encoded as the node's new state.
-    private static var labelTag: UInt8 { 0 }
-
-    package func encode(into writer: inout ByteWriter) {
-        writer.u32(node.raw)
-        switch change {
-        case .join(let description):
-            writer.u8(NodeState.member.rawValue)
-            description.encode(into: &writer)
-        case .label(let region, let zone):
-            writer.u8(Self.labelTag)
-            writer.string(region)
-            writer.string(zone)
-        case .drain: writer.u8(NodeState.draining.rawValue)
-        case .remove: writer.u8(NodeState.removed.rawValue)
-        case .keyRingsDestroyed: writer.u8(NodeState.erased.rawValue)
-        }
-    }
-
-    package init(from reader: inout ByteReader) throws(DecodeError) {
-        node = NodeID(try reader.u32())
-        let tag = try reader.u8()
-        switch NodeState(rawValue: tag) {
-        case .member: change = .join(try NodeDescription(from: &reader))
-        case .draining: change = .drain
-        case .removed: change = .remove
-        case .erased: change = .keyRingsDestroyed
-        case nil:
-            guard tag == Self.labelTag else { throw .unknownKind(UInt64(tag)) }
-            change = .label(region: try reader.string(), zone: try reader.string())
-        }
-    }
-
+extension ChangeNode {
     package var scopes: [ByteString] { ["nodes"] }
     package var isAllowedOnLowDisk: Bool { true }
     /// A full disk must not prevent the move to larger nodes.

@@ -1,34 +1,11 @@
 import MatrixModel
 package import Primitives
-import Projections
 
-/// A command that creates a join token for a node name, replacing any earlier one, or revokes the
-/// token.
-package struct SetJoinToken: CommandPayload {
+extension SetJoinToken {
     /// The maximum number of unused tokens. Each one is for a machine that is about to be set up.
     package static let unusedMax = 100
     /// The maximum lifetime of a token in milliseconds, which is ample for setting up a machine.
     package static let lifetimeMax: UInt64 = 48 * 3_600 * 1_000
-
-    package var name: String
-    /// The token, or nil to revoke it.
-    package var token: JoinToken?
-
-    package init(name: String, token: JoinToken?) {
-        self.name = name
-        self.token = token
-    }
-
-    package static var kind: UInt8 { 71 }
-
-    package func encode(into writer: inout ByteWriter) {
-        JoinTokenSet(name: name, token: token).encode(into: &writer)
-    }
-
-    package init(from reader: inout ByteReader) throws(DecodeError) {
-        let fact = try JoinTokenSet(from: &reader)
-        self.init(name: fact.name, token: fact.token)
-    }
 
     package var scopes: [ByteString] { ["nodes"] }
     package var isAllowedOnLowDisk: Bool { token == nil }

@@ -1,53 +1,12 @@
-import MatrixModel
 package import Primitives
 package import Projections
 
-/// The stored value of an organisation policy. The `Configuration` module interprets the text.
-package struct PolicyRow: Row {
-    fileprivate static let valuesMax = 1_024
-
-    /// The name of the setting.
-    package var name: ByteString
-    /// Whether a restore must not weaken the policy.
-    package var isSecurity: Bool
-    /// The values that apply together, newest first. Only a restore stores more than one. An empty
-    /// text stands for the default; the row is never deleted, so that Raft snapshots show a reset.
-    package var values: [String]
-
-    package init(_ name: ByteString, isSecurity: Bool, values: [String]) {
-        self.name = name
-        self.isSecurity = isSecurity
-        self.values = values
-    }
-
-    package func encode(into writer: inout ByteWriter) {
-        writer.string(name)
-        writer.bool(isSecurity)
-        writer.varint(values.count)
-        for value in values { writer.string(value) }
-    }
-
-    package init(from reader: inout ByteReader) throws(DecodeError) {
-        name = try reader.string()
-        isSecurity = try reader.bool()
-        values = []
-        for _ in 0..<(try reader.count(limit: Self.valuesMax)) {
-            values.append(try reader.string())
-        }
-    }
+extension PolicyRow {
+    static let valuesMax = 1_024
 }
 
-/// A fact that replaces the row of one policy.
-package struct PolicySet: FactPayload {
-    package static var kind: UInt8 { 142 }
+extension PolicySet {
     package var restoreRule: RestoreRule { row.isSecurity ? .narrowPolicy(row) : .undo }
-    package var row: PolicyRow
-
-    package init(_ row: PolicyRow) { self.row = row }
-    package func encode(into writer: inout ByteWriter) { row.encode(into: &writer) }
-    package init(from reader: inout ByteReader) throws(DecodeError) {
-        row = try PolicyRow(from: &reader)
-    }
 
     package func apply(into rows: inout Projector, at position: FactPosition) throws {
         rows.put(rows.keys.policy(row.name), row)
@@ -55,30 +14,7 @@ package struct PolicySet: FactPayload {
     }
 }
 
-/// A command that changes one policy.
-package struct SetPolicy: CommandPayload {
-    package var row: PolicyRow
-    /// The row against which the change was authorized, or nil if the caller may set any value.
-    package var expected: PolicyRow?
-
-    package init(_ row: PolicyRow, replacing expected: PolicyRow?) {
-        self.row = row
-        self.expected = expected
-    }
-
-    package static var kind: UInt8 { 142 }
-
-    package func encode(into writer: inout ByteWriter) {
-        row.encode(into: &writer)
-        writer.bool(expected != nil)
-        expected?.encode(into: &writer)
-    }
-
-    package init(from reader: inout ByteReader) throws(DecodeError) {
-        row = try PolicyRow(from: &reader)
-        expected = try reader.bool() ? try PolicyRow(from: &reader) : nil
-    }
-
+extension SetPolicy {
     package var scopes: [ByteString] { ["policies"] }
     package var isAllowedOnLowDisk: Bool { row.isSecurity }
 

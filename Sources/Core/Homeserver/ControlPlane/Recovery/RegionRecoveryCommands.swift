@@ -2,21 +2,7 @@ import MatrixModel
 package import Primitives
 import Projections
 
-/// A command that removes the nodes of a lost region and starts the recovery of its partitions. The
-/// surviving nodes take all further steps. Repeating the command has no effect.
-///
-/// The sender must check that the control, key and audit partitions keep their quorums.
-package struct StartRegionRecovery: CommandPayload {
-    package var region: String
-
-    package init(region: String) { self.region = region }
-
-    package static var kind: UInt8 { 84 }
-
-    package func encode(into writer: inout ByteWriter) { writer.string(region) }
-
-    package init(from reader: inout ByteReader) throws(DecodeError) { region = try reader.string() }
-
+extension StartRegionRecovery {
     package var scopes: [ByteString] { ["nodes"] }
     package var isAllowedOnLowDisk: Bool { true }
     package static var isUrgent: Bool { true }
@@ -50,56 +36,7 @@ package struct StartRegionRecovery: CommandPayload {
     }
 }
 
-/// A command with which a surviving node reports its progress in a region's recovery. An outdated
-/// or repeated report has no effect.
-package struct ReportRegionRecovery: CommandPayload {
-    /// The state that the node has stored durably.
-    package enum Progress: Hashable, Sendable {
-        /// The node rejects the removed nodes, and has these replicas.
-        case fenced([SurvivingGroup])
-        /// The node has applied all restarts, and each restarted group has three voters.
-        case restarted
-        /// The node has lost a replica whose vote a restart needs.
-        case replicaLost
-    }
-
-    package var number: UInt64
-    package var node: NodeID
-    package var progress: Progress
-
-    package init(number: UInt64, node: NodeID, _ progress: Progress) {
-        self.number = number
-        self.node = node
-        self.progress = progress
-    }
-
-    package static var kind: UInt8 { 98 }
-
-    package func encode(into writer: inout ByteWriter) {
-        writer.varint(number)
-        writer.u32(node.raw)
-        switch progress {
-        case .fenced(let groups):
-            writer.u8(1)
-            writer.varint(groups.count)
-            for group in groups { group.encode(into: &writer) }
-        case .restarted: writer.u8(2)
-        case .replicaLost: writer.u8(3)
-        }
-    }
-
-    package init(from reader: inout ByteReader) throws(DecodeError) {
-        number = try reader.varint()
-        node = NodeID(try reader.u32())
-        switch try reader.u8() {
-        case 1:
-            progress = .fenced(try reader.list(limit: Int(UInt16.max), SurvivingGroup.init(from:)))
-        case 2: progress = .restarted
-        case 3: progress = .replicaLost
-        case let tag: throw .unknownKind(UInt64(tag))
-        }
-    }
-
+extension ReportRegionRecovery {
     package static var storesResult: Bool { false }
     package var scopes: [ByteString] { ["nodes"] }
     package var isAllowedOnLowDisk: Bool { true }
@@ -133,18 +70,7 @@ package struct ReportRegionRecovery: CommandPayload {
     }
 }
 
-/// A command that ends a recovery after its reconciliation. It has no effect in any other phase.
-package struct CompleteRegionRecovery: CommandPayload {
-    package var number: UInt64
-
-    package init(number: UInt64) { self.number = number }
-
-    package static var kind: UInt8 { 105 }
-
-    package func encode(into writer: inout ByteWriter) { writer.varint(number) }
-
-    package init(from reader: inout ByteReader) throws(DecodeError) { number = try reader.varint() }
-
+extension CompleteRegionRecovery {
     package static var storesResult: Bool { false }
     package var scopes: [ByteString] { ["nodes"] }
     package var isAllowedOnLowDisk: Bool { true }

@@ -16,31 +16,8 @@ extension StateReader {
     }
 }
 
-/// A fact that replaces a user's remote CLI logins, which are identified by the MACs of their
-/// tokens.
-///
-/// These logins are not Matrix devices. Locking the account ends all of them.
-package struct CLILoginsSet: FactPayload {
-    package static var kind: UInt8 { 153 }
+extension CLILoginsSet {
     package var restoreRule: RestoreRule { .sessions(.endCLILogins(userID)) }
-    package var userID: UserID
-    /// The logins, most recent last.
-    package var logins: [ExpiringName]
-
-    package init(userID: UserID, logins: [ExpiringName]) {
-        self.userID = userID
-        self.logins = logins
-    }
-
-    package func encode(into writer: inout ByteWriter) {
-        writer.string(userID)
-        writer.names(logins)
-    }
-
-    package init(from reader: inout ByteReader) throws(DecodeError) {
-        userID = try reader.string()
-        logins = try reader.names()
-    }
 
     package func apply(into rows: inout Projector, at position: FactPosition) throws {
         guard !logins.isEmpty else { return rows.delete(rows.keys.cliLogins(userID)) }
@@ -48,34 +25,9 @@ package struct CLILoginsSet: FactPayload {
     }
 }
 
-/// A command that creates a remote CLI login from an approved user code, and consumes the code.
-package struct OpenCLILogin: CommandPayload {
+extension OpenCLILogin {
     /// The maximum number of logins for each user. A further login ends the oldest one.
     package static let perUserMax = 16
-
-    package var code: String
-    package var approval: DeviceCodeApproval
-    package var login: ExpiringName
-
-    package init(_ code: String, _ approval: DeviceCodeApproval, login: ExpiringName) {
-        self.code = code
-        self.approval = approval
-        self.login = login
-    }
-
-    package static var kind: UInt8 { 153 }
-
-    package func encode(into writer: inout ByteWriter) {
-        writer.string(code)
-        approval.encode(into: &writer)
-        login.encode(into: &writer)
-    }
-
-    package init(from reader: inout ByteReader) throws(DecodeError) {
-        code = try reader.string()
-        approval = try DeviceCodeApproval(from: &reader)
-        login = try ExpiringName(from: &reader)
-    }
 
     package var scopes: [ByteString] { [ByteString(approval.userID)] }
     /// An administrator must be able to log in to free disk space.
@@ -113,28 +65,7 @@ package struct OpenCLILogin: CommandPayload {
     }
 }
 
-/// A command that ends one remote CLI login.
-package struct CloseCLILogin: UserCommand {
-    package var userID: UserID
-    package var tokenMAC: [UInt8]
-
-    package init(userID: UserID, tokenMAC: [UInt8]) {
-        self.userID = userID
-        self.tokenMAC = tokenMAC
-    }
-
-    package static var kind: UInt8 { 154 }
-
-    package func encode(into writer: inout ByteWriter) {
-        writer.string(userID)
-        writer.blob(tokenMAC)
-    }
-
-    package init(from reader: inout ByteReader) throws(DecodeError) {
-        userID = try reader.string()
-        tokenMAC = Array(try reader.blob())
-    }
-
+extension CloseCLILogin {
     package var scopes: [ByteString] { [ByteString(userID)] }
     package static var isUrgent: Bool { true }
 

@@ -32,17 +32,17 @@ package struct PlacementPolicy: Hashable, Sendable {
     }
 }
 
-extension PlacementPolicy {
-    /// Encodes an optional policy. A goal of 0 stands for no policy.
-    static func encode(_ policy: PlacementPolicy?, into writer: inout ByteWriter) {
-        writer.u8(policy?.goal.rawValue ?? 0)
-        if let policy { writer.string(policy.homeRegion) }
+extension ByteWriter {
+    /// Writes an optional policy. A goal of 0 stands for no policy.
+    mutating func placementPolicy(_ policy: PlacementPolicy?) {
+        zeroIfNil(policy?.goal)
+        if let policy { string(policy.homeRegion) }
     }
+}
 
-    static func decode(from reader: inout ByteReader) throws(DecodeError) -> PlacementPolicy? {
-        let raw = try reader.u8()
-        guard raw != 0 else { return nil }
-        guard let goal = SurvivalGoal(rawValue: raw) else { throw .unknownKind(UInt64(raw)) }
-        return PlacementPolicy(homeRegion: try reader.string(), goal: goal)
+extension ByteReader {
+    mutating func placementPolicy() throws(DecodeError) -> PlacementPolicy? {
+        guard let goal: SurvivalGoal = try zeroIfNil() else { return nil }
+        return PlacementPolicy(homeRegion: try string(), goal: goal)
     }
 }

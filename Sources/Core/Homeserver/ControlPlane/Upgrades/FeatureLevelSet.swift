@@ -1,32 +1,8 @@
 package import Primitives
 package import Projections
 
-/// The current or the initial feature level of the cluster, in the control partition.
-package struct FeatureLevelRow: Row {
-    package var level: FeatureLevel
-
-    package init(_ level: FeatureLevel) { self.level = level }
-
-    package func encode(into writer: inout ByteWriter) { writer.u8(level.raw) }
-
-    package init(from reader: inout ByteReader) throws(DecodeError) {
-        level = FeatureLevel(try reader.u8())
-    }
-}
-
-/// A fact that records that the cluster's feature level was raised.
-package struct FeatureLevelSet: FactPayload {
-    package static var kind: UInt8 { 96 }
+extension FeatureLevelSet {
     package var restoreRule: RestoreRule { .keepFinalization(self) }
-    package var level: FeatureLevel
-
-    package init(_ level: FeatureLevel) { self.level = level }
-
-    package func encode(into writer: inout ByteWriter) { writer.u8(level.raw) }
-
-    package init(from reader: inout ByteReader) throws(DecodeError) {
-        level = FeatureLevel(try reader.u8())
-    }
 
     package func apply(into rows: inout Projector, at position: FactPosition) throws {
         rows.put(rows.keys.featureLevel, FeatureLevelRow(level))

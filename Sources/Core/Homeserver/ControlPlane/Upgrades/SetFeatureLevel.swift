@@ -1,37 +1,7 @@
 import MatrixModel
 package import Primitives
-import Projections
 
-/// A command that raises the cluster's feature level, as the last step of finalization.
-///
-/// It is idempotent and never lowers the level. It shares a scope with `AdmitNode`, so a node is
-/// either admitted first and must confirm, or admitted afterwards and checked against the new level.
-package struct SetFeatureLevel: CommandPayload {
-    package var level: FeatureLevel
-    /// The nodes that have durably recorded that they will not run at a lower level.
-    package var confirmedBy: [NodeID]
-
-    package init(level: FeatureLevel, confirmedBy: [NodeID]) {
-        self.level = level
-        self.confirmedBy = confirmedBy
-    }
-
-    package static var kind: UInt8 { 77 }
-
-    package func encode(into writer: inout ByteWriter) {
-        writer.u8(level.raw)
-        writer.varint(confirmedBy.count)
-        for node in confirmedBy { writer.u32(node.raw) }
-    }
-
-    package init(from reader: inout ByteReader) throws(DecodeError) {
-        level = FeatureLevel(try reader.u8())
-        confirmedBy = []
-        for _ in 0..<(try reader.count(limit: Command.itemsMax)) {
-            confirmedBy.append(NodeID(try reader.u32()))
-        }
-    }
-
+extension SetFeatureLevel {
     package var scopes: [ByteString] { ["nodes"] }
     // Finalization lets the nodes truncate their logs again, so a full disk must not prevent it.
     package static var isUrgent: Bool { true }

@@ -1,28 +1,6 @@
 package import Primitives
 
-/// The part of a node's periodic report from which the other nodes derive the state of an upgrade.
-/// See `Specs/Formats/UsageHistory.md`.
-package struct UpgradeReport: Hashable, Sendable {
-    /// The feature levels at which the sender's release can run.
-    package var levels: ClosedRange<FeatureLevel>
-    /// The level in the sender's identity file. No release below it can open the data directory.
-    package var recordedLevel: FeatureLevel
-    /// The level that all nodes should record, while the sender finalizes an upgrade.
-    package var requestedLevel: FeatureLevel?
-    /// The sender's setting `cluster.auto_finalize`.
-    package var allowsAutoFinalization = true
-    /// Whether the sender takes no Raft snapshots and keeps its log until finalization.
-    package var snapshotsPaused = false
-    /// Whether a partition is out of service on the sender.
-    package var hasFaults = false
-    /// The time for which the sender has been healthy while all nodes ran the new release.
-    package var healthySeconds: UInt32 = 0
-
-    package init(levels: ClosedRange<FeatureLevel>, recordedLevel: FeatureLevel) {
-        self.levels = levels
-        self.recordedLevel = recordedLevel
-    }
-
+extension UpgradeReport {
     package func encode(into writer: inout ByteWriter) {
         writer.u8(levels.lowerBound.raw)
         writer.u8(levels.upperBound.raw)

@@ -2,41 +2,8 @@ import MatrixModel
 package import Primitives
 import Projections
 
-/// A command that delivers a message from another partition's outbox, in order and exactly once.
-///
-/// Sequence numbers can have gaps. If this partition lost acknowledged messages, or the source lost
-/// queued messages, and the loss was accepted, delivery resumes with the next available message.
-package struct DeliverMessage: CommandPayload {
-    package var source: PartitionID
-    package var sequence: UInt64
-    /// The sequence number of the previously sent message, or nil if all earlier messages were
-    /// acknowledged.
-    package var after: UInt64?
-    package var message: Fact
-    package init(source: PartitionID, sequence: UInt64, after: UInt64?, message: Fact) {
-        self.source = source
-        self.sequence = sequence
-        self.after = after
-        self.message = message
-    }
-
-    package static var kind: UInt8 { 60 }
+extension DeliverMessage {
     package var requiredLevel: FeatureLevel { message.requiredLevel }
-
-    package func encode(into writer: inout ByteWriter) {
-        writer.u16(source.raw)
-        writer.varint(sequence)
-        writer.bool(after != nil)
-        if let after { writer.varint(after) }
-        message.encode(into: &writer)
-    }
-
-    package init(from reader: inout ByteReader) throws(DecodeError) {
-        source = PartitionID(try reader.u16())
-        sequence = try reader.varint()
-        after = try reader.bool() ? try reader.varint() : nil
-        message = try Fact(from: &reader)
-    }
 
     package static var storesResult: Bool { false }
     package var isAllowedOnLowDisk: Bool { true }

@@ -1,67 +1,9 @@
-package import Primitives
+import Primitives
 package import Projections
 
-/// The end of a restarted partition's surviving log. Other partitions may refer to later entries.
-package struct LostTail: Hashable, Sendable {
-    /// The number of the latest recovery that restarted the partition.
-    package var recovery: UInt64
-    /// The last index that the lost log certainly shares with the surviving log.
-    package var cut: LogIndex
-    /// The index of the restart entry.
-    package var restart: LogIndex
-    /// The time of the last surviving entry.
-    package var time: WallTime
-
-    package init(recovery: UInt64, cut: LogIndex, restart: LogIndex, time: WallTime) {
-        (self.recovery, self.cut, self.restart, self.time) = (recovery, cut, restart, time)
-    }
-}
-
-/// The progress of one partition in the reconciliation that follows the recovery of a region.
-package struct ReconciliationRow: Row {
-    /// The number of the last recovery whose repairs are complete.
-    package var completed: UInt64
-    /// Set while the partition is *closed*: it has been restarted, and accepts only repairs.
-    package var lostTail: LostTail?
-
-    package init(completed: UInt64 = 0, lostTail: LostTail? = nil) {
-        (self.completed, self.lostTail) = (completed, lostTail)
-    }
-
-    package func encode(into writer: inout ByteWriter) {
-        writer.varint(completed)
-        writer.bool(lostTail != nil)
-        guard let lostTail else { return }
-        writer.varint(lostTail.recovery)
-        writer.varint(lostTail.cut.raw)
-        writer.varint(lostTail.restart.raw)
-        writer.varint(lostTail.time)
-    }
-
-    package init(from reader: inout ByteReader) throws(DecodeError) {
-        completed = try reader.varint()
-        guard try reader.bool() else { return }
-        lostTail = LostTail(
-            recovery: try reader.varint(),
-            cut: LogIndex(try reader.varint()),
-            restart: LogIndex(try reader.varint()),
-            time: try reader.wallTime()
-        )
-    }
-}
-
-/// A fact that ends the repairs of a recovery in one partition, and opens the partition.
-package struct PartitionReconciled: FactPayload {
-    package static var kind: UInt8 { 219 }
+extension PartitionReconciled {
     /// The restored cluster completes the reconciliation again.
     package var restoreRule: RestoreRule { .undo }
-    package var recovery: UInt64
-
-    package init(recovery: UInt64) { self.recovery = recovery }
-    package func encode(into writer: inout ByteWriter) { writer.varint(recovery) }
-    package init(from reader: inout ByteReader) throws(DecodeError) {
-        recovery = try reader.varint()
-    }
 
     package func apply(into rows: inout Projector, at position: FactPosition) throws {
         // A later recovery may have restarted the partition again.

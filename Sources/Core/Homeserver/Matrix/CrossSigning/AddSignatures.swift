@@ -1,32 +1,11 @@
-package import MatrixModel
+import MatrixModel
 package import Primitives
 import Projections
 
-/// A command that stores cross-signing signatures made by a user. The gateway has already verified
-/// them.
-package struct AddSignatures: UserCommand {
+extension AddSignatures {
     /// The maximum number of signatures in one command. A client normally signs a few devices or
     /// one user at a time.
     package static let countMax = 500
-
-    package var userID: UserID
-    package var signatures: [KeySignature]
-    package init(userID: UserID, signatures: [KeySignature]) {
-        self.userID = userID
-        self.signatures = signatures
-    }
-
-    package static var kind: UInt8 { 39 }
-
-    package func encode(into writer: inout ByteWriter) {
-        writer.string(userID)
-        writer.signatures(signatures)
-    }
-
-    package init(from reader: inout ByteReader) throws(DecodeError) {
-        userID = try reader.string()
-        signatures = try reader.signatures()
-    }
 
     package var bytesRecorded: Int { Command.entryOverheadBytes + 256 * signatures.count }
 
@@ -85,27 +64,8 @@ package struct AddSignatures: UserCommand {
     }
 }
 
-/// A fact that records signatures that a user added to devices or master keys.
-package struct SignaturesAdded: FactPayload {
-    package static var kind: UInt8 { 49 }
+extension SignaturesAdded {
     package var restoreRule: RestoreRule { .undo }
-    package var userID: UserID
-    package var signatures: [KeySignature]
-
-    package init(userID: UserID, signatures: [KeySignature]) {
-        self.userID = userID
-        self.signatures = signatures
-    }
-
-    package func encode(into writer: inout ByteWriter) {
-        writer.string(userID)
-        writer.signatures(signatures)
-    }
-
-    package init(from reader: inout ByteReader) throws(DecodeError) {
-        userID = try reader.string()
-        signatures = try reader.signatures()
-    }
 
     package func apply(
         into rows: inout Projector,
@@ -116,20 +76,5 @@ package struct SignaturesAdded: FactPayload {
             rows.put(rows.keys.keyUpdates(userID, of: signature.target), Counter(place.index.raw))
         }
         rows.notify(.user(userID: userID, .devices))
-    }
-}
-
-extension ByteWriter {
-    fileprivate mutating func signatures(_ signatures: [KeySignature]) {
-        varint(signatures.count)
-        for signature in signatures { signature.encode(into: &self) }
-    }
-}
-
-extension ByteReader {
-    fileprivate mutating func signatures() throws(DecodeError) -> [KeySignature] {
-        try list(limit: AddSignatures.countMax) { reader throws(DecodeError) in
-            try KeySignature(from: &reader)
-        }
     }
 }

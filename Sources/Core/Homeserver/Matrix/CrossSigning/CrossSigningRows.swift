@@ -2,30 +2,7 @@ package import MatrixModel
 package import Primitives
 package import Projections
 
-/// The cross-signing keys with which a user signs their own devices and other users.
-///
-/// Each key is canonical JSON as uploaded, or empty if the user has no such key.
-package struct CrossSigningKeys: Row, Hashable {
-    package var master: [UInt8]
-    package var selfSigning: [UInt8]
-    /// The key that signs other users. Only its owner may see it.
-    package var userSigning: [UInt8]
-    package init(master: [UInt8] = [], selfSigning: [UInt8] = [], userSigning: [UInt8] = []) {
-        self.master = master
-        self.selfSigning = selfSigning
-        self.userSigning = userSigning
-    }
-    package func encode(into writer: inout ByteWriter) {
-        writer.blob(master)
-        writer.blob(selfSigning)
-        writer.blob(userSigning)
-    }
-    package init(from reader: inout ByteReader) throws(DecodeError) {
-        master = Array(try reader.blob())
-        selfSigning = Array(try reader.blob())
-        userSigning = Array(try reader.blob())
-    }
-
+extension CrossSigningKeys {
     /// Returns these keys with the non-empty keys of an upload substituted. A new master key
     /// discards the keys that the old master key signed.
     package func replaced(by keys: CrossSigningKeys) -> CrossSigningKeys {
@@ -73,21 +50,7 @@ func publicKeys(of published: [UInt8]) -> [UInt8]? {
     try? JSONDocument(parsing: published, limits: .stored).root["keys"]?.canonical()
 }
 
-/// A signature by a user of their own device, their own master key or another user's master key.
-package struct KeySignature: Hashable, Sendable {
-    package var target: UserID
-    /// The device's ID, or the master key in base64.
-    package var targetID: ByteString
-    package var keyID: ByteString
-    /// The signature in base64.
-    package var signature: String
-    package init(target: UserID, targetID: ByteString, keyID: ByteString, signature: String) {
-        self.target = target
-        self.targetID = targetID
-        self.keyID = keyID
-        self.signature = signature
-    }
-
+extension KeySignature {
     /// Returns the key ID used in signatures, given a device ID or the public key of a
     /// cross-signing key.
     package static func name(_ id: ByteString) -> ByteString { "ed25519:\(id)" }
@@ -95,19 +58,6 @@ package struct KeySignature: Hashable, Sendable {
     package static func device(of keyID: ByteString) -> DeviceID? {
         guard keyID.raw.hasPrefix("ed25519:") else { return nil }
         return DeviceID(trusted: String(keyID.raw.dropFirst("ed25519:".count)))
-    }
-
-    func encode(into writer: inout ByteWriter) {
-        writer.string(target)
-        writer.string(targetID)
-        writer.string(keyID)
-        writer.string(signature)
-    }
-    init(from reader: inout ByteReader) throws(DecodeError) {
-        target = try reader.string()
-        targetID = try reader.string()
-        keyID = try reader.string()
-        signature = try reader.string()
     }
 }
 

@@ -1,33 +1,8 @@
-package import MatrixModel
+import MatrixModel
 package import Primitives
 import Projections
 
-/// A command that uploads cross-signing keys. An empty key leaves the stored key unchanged.
-package struct SetCrossSigningKeys: UserCommand {
-    package var userID: UserID
-    package var keys: CrossSigningKeys
-    /// Whether existing keys may be replaced because the user has authenticated again.
-    package var mayReplace: Bool
-    package init(userID: UserID, keys: CrossSigningKeys, mayReplace: Bool) {
-        self.userID = userID
-        self.keys = keys
-        self.mayReplace = mayReplace
-    }
-
-    package static var kind: UInt8 { 38 }
-
-    package func encode(into writer: inout ByteWriter) {
-        writer.string(userID)
-        keys.encode(into: &writer)
-        writer.bool(mayReplace)
-    }
-
-    package init(from reader: inout ByteReader) throws(DecodeError) {
-        userID = try reader.string()
-        keys = try CrossSigningKeys(from: &reader)
-        mayReplace = try reader.bool()
-    }
-
+extension SetCrossSigningKeys {
     package var bytesRecorded: Int {
         keys.master.count + keys.selfSigning.count + keys.userSigning.count
             + Command.entryOverheadBytes
@@ -73,32 +48,8 @@ package struct SetCrossSigningKeys: UserCommand {
     }
 }
 
-/// A fact that records a user's current cross-signing keys.
-package struct CrossSigningSet: FactPayload {
-    package static var kind: UInt8 { 48 }
+extension CrossSigningSet {
     package var restoreRule: RestoreRule { .undo }
-    package var userID: UserID
-    package var keys: CrossSigningKeys
-    /// Whether the keys replace different ones, which invalidates the user's existing signatures.
-    package var replacesKeys: Bool
-
-    package init(userID: UserID, keys: CrossSigningKeys, replacesKeys: Bool) {
-        self.userID = userID
-        self.keys = keys
-        self.replacesKeys = replacesKeys
-    }
-
-    package func encode(into writer: inout ByteWriter) {
-        writer.string(userID)
-        keys.encode(into: &writer)
-        writer.bool(replacesKeys)
-    }
-
-    package init(from reader: inout ByteReader) throws(DecodeError) {
-        userID = try reader.string()
-        keys = try CrossSigningKeys(from: &reader)
-        replacesKeys = try reader.bool()
-    }
 
     package func apply(
         into rows: inout Projector,

@@ -1,31 +1,9 @@
 package import Encryption
 package import MatrixModel
-package import Primitives
 package import Projections
 
-/// The stored dehydrated device of an account.
-///
-/// A dehydrated device receives message keys while its user is logged out everywhere, and a client
-/// with the user's client recovery key can rehydrate it. An account has at most one. It has keys
-/// and an inbox like any other device, but no access token.
-package struct DehydratedDeviceRow: Row, Hashable {
-    package var deviceID: DeviceID
-    /// The JSON object needed for rehydration. The client encrypted it, and the server encrypts it
-    /// again.
-    package var sealedData: [UInt8]
-    package init(deviceID: DeviceID, sealedData: [UInt8]) {
-        self.deviceID = deviceID
-        self.sealedData = sealedData
-    }
+extension DehydratedDeviceRow {
     package var sizeHint: Int { 64 + sealedData.count }
-    package func encode(into writer: inout ByteWriter) {
-        writer.string(deviceID)
-        writer.blob(sealedData)
-    }
-    package init(from reader: inout ByteReader) throws(DecodeError) {
-        deviceID = try reader.string()
-        sealedData = Array(try reader.blob())
-    }
 }
 
 extension StateKeys {

@@ -1,59 +1,7 @@
-import Encryption
-package import MatrixModel
+import MatrixModel
 package import Primitives
 
-/// A command that stores a dehydrated device and its keys, replacing the previous one.
-package struct SetDehydratedDevice: UserCommand {
-    package var userID: UserID
-    package var deviceID: DeviceID
-    package var name: String
-    /// A JSON object that is opaque to the server.
-    package var data: [UInt8]
-    /// The identity keys, as in `UploadKeys.published`.
-    package var published: [UInt8]
-    package var oneTime: [NamedKey]
-    package var fallbacks: [NamedKey]
-
-    package init(
-        userID: UserID,
-        deviceID: DeviceID,
-        name: String,
-        data: [UInt8],
-        published: [UInt8],
-        oneTime: [NamedKey],
-        fallbacks: [NamedKey]
-    ) {
-        self.userID = userID
-        self.deviceID = deviceID
-        self.name = name
-        self.data = data
-        self.published = published
-        self.oneTime = oneTime
-        self.fallbacks = fallbacks
-    }
-
-    package static var kind: UInt8 { 46 }
-
-    package func encode(into writer: inout ByteWriter) {
-        writer.string(userID)
-        writer.string(deviceID)
-        writer.string(name)
-        writer.blob(data)
-        writer.blob(published)
-        writer.keys(oneTime)
-        writer.keys(fallbacks)
-    }
-
-    package init(from reader: inout ByteReader) throws(DecodeError) {
-        userID = try reader.string()
-        deviceID = try reader.string()
-        name = try reader.string()
-        data = Array(try reader.blob())
-        published = Array(try reader.blob())
-        oneTime = try reader.keys()
-        fallbacks = try reader.keys()
-    }
-
+extension SetDehydratedDevice {
     package var bytesRecorded: Int {
         (oneTime + fallbacks).reduce(data.count + published.count + Command.entryOverheadBytes) {
             $0 + $1.content.count + $1.name.utf8.count
@@ -110,45 +58,8 @@ package struct SetDehydratedDevice: UserCommand {
     }
 }
 
-/// A fact that records an account's new dehydrated device.
-package struct DehydratedDeviceSet: FactPayload {
-    package static var kind: UInt8 { 59 }
+extension DehydratedDeviceSet {
     package var restoreRule: RestoreRule { .undo }
-    package var userID: UserID
-    package var deviceID: DeviceID
-    package var createdAt: WallTime
-    package var sealedName: [UInt8]
-    package var sealedData: [UInt8]
-
-    package init(
-        userID: UserID,
-        deviceID: DeviceID,
-        createdAt: WallTime,
-        sealedName: [UInt8],
-        sealedData: [UInt8]
-    ) {
-        self.userID = userID
-        self.deviceID = deviceID
-        self.createdAt = createdAt
-        self.sealedName = sealedName
-        self.sealedData = sealedData
-    }
-
-    package func encode(into writer: inout ByteWriter) {
-        writer.string(userID)
-        writer.string(deviceID)
-        writer.varint(createdAt)
-        writer.blob(sealedName)
-        writer.blob(sealedData)
-    }
-
-    package init(from reader: inout ByteReader) throws(DecodeError) {
-        userID = try reader.string()
-        deviceID = try reader.string()
-        createdAt = try reader.wallTime()
-        sealedName = Array(try reader.blob())
-        sealedData = Array(try reader.blob())
-    }
 
     package func apply(
         into rows: inout Projector,

@@ -2,18 +2,7 @@ package import Encryption
 package import MatrixModel
 package import Primitives
 
-/// An event that the server sends for a user after a delay, unless the user restarts or cancels the
-/// delay first. It is stored only in encrypted form.
-///
-/// The row is in the partition of the sender's account, and needs both the room key and the user
-/// key. One log entry deletes the row and queues the ciphertext for the room, so the event is sent
-/// once. A redaction does not remove the copy in that log, which stays until truncation.
-///
-/// Restarts of a delay of up to 60 seconds are not logged, because each participant of a call sends
-/// 720 of them in an hour.
-///
-/// - SeeAlso: MSC4140, and `Specs/Reference/MatrixBehaviour.md`, "Delayed events".
-package struct DelayedEvent: Versioned {
+extension DelayedEvent {
     /// The longest delay, which is 24 hours.
     package static let delayMillisecondsMax = millisecondsPerDay
     /// The time after scheduling during which the delay can be restarted, which is 7 days.
@@ -22,30 +11,6 @@ package struct DelayedEvent: Versioned {
     package static let perUserMax = 100
     /// The maximum total size of one user's pending delayed events, in bytes.
     package static let bytesPerUserMax = 256 << 10
-
-    /// The command that the room decides when the delay has passed.
-    package var send: SendEvent
-    /// For a state event, the event that had the same type and state key at the time of scheduling.
-    package var replaces: EventID?
-    /// The time of scheduling. Only version 2 of the plaintext has it, and no command does.
-    package var scheduledAt: WallTime?
-
-    package init(_ send: SendEvent, replaces: EventID? = nil) {
-        self.send = send
-        self.replaces = replaces
-    }
-
-    package func encode(into writer: inout ByteWriter) {
-        writer.u8(SendEvent.version)
-        send.encode(into: &writer)
-        writer.optional(replaces)
-    }
-
-    package init(from reader: inout ByteReader) throws(DecodeError) {
-        let version = try reader.u8()
-        send = try SendEvent.read(version, from: &reader)
-        replaces = try reader.optionalString()
-    }
 
     /// The bytes that are encrypted, in the oldest version that can express the event.
     package var plaintext: [UInt8] {
@@ -85,13 +50,7 @@ package struct DelayedEvent: Versioned {
     }
 }
 
-/// The identifier of a delayed event inside the cluster. It is not secret. The gateway adds a MAC
-/// to form the delay ID that clients receive.
-package struct DelayedEventID: Hashable, Sendable {
-    package var userID: UserID
-    /// A number that the leader chooses. All bits but the lowest are random.
-    package var number: UInt64
-
+extension DelayedEventID {
     /// Whether restarts of the event are written to the log. The ID carries this bit so that a
     /// gateway can apply its limits without reading the row.
     package var recordsRestarts: Bool { number & 1 == 1 }
@@ -101,36 +60,11 @@ package struct DelayedEventID: Hashable, Sendable {
     package var outcomeID: CommandID { CommandID(high: number, low: 1) }
     /// The ID of the result that the room's partition stores if it rejects the event.
     package var refusalID: CommandID { CommandID(high: number, low: 2) }
-
-    package init(userID: UserID, number: UInt64) {
-        self.userID = userID
-        self.number = number
-    }
-
-    package func encode(into writer: inout ByteWriter) {
-        writer.string(userID)
-        writer.u64(number)
-    }
-
-    package init(from reader: inout ByteReader) throws(DecodeError) {
-        userID = try reader.string()
-        number = try reader.u64()
-    }
 }
 
-/// The length of a delay and its last recorded start.
-package struct DelayTiming: Hashable, Sendable {
+extension DelayTiming {
     /// The longest delay whose restarts stay in the leader's memory.
     package static let unrecordedMillisecondsMax: UInt64 = 60_000
-
-    package var delayMilliseconds: UInt64
-    /// The time of scheduling, or of the last restart that was written to the log.
-    package var runningSince: WallTime
-
-    package init(delayMilliseconds: UInt64, runningSince: WallTime) {
-        self.delayMilliseconds = delayMilliseconds
-        self.runningSince = runningSince
-    }
 
     /// Whether restarts are written to the log.
     package var recordsRestarts: Bool { delayMilliseconds > Self.unrecordedMillisecondsMax }

@@ -43,23 +43,9 @@ extension DelayedEventCommand {
     }
 }
 
-/// A command that starts the delay of a delayed event again.
-///
-/// For a delay of up to 60 seconds the decision is `repeated`, which writes nothing to the log. The
-/// leader then restarts the timer in its memory.
-package struct RestartDelayedEvent: DelayedEventCommand {
-    package var id: DelayedEventID
-    package init(_ id: DelayedEventID) { self.id = id }
-
-    package static var kind: UInt8 { 131 }
+extension RestartDelayedEvent {
     /// A repetition only postpones the event further.
     package static var storesResult: Bool { false }
-
-    package func encode(into writer: inout ByteWriter) { id.encode(into: &writer) }
-
-    package init(from reader: inout ByteReader) throws(DecodeError) {
-        id = try DelayedEventID(from: &reader)
-    }
 
     package func decide(in decider: inout Decider, _ context: DecisionContext) throws -> Decision {
         guard let row = try row(in: decider) else { return .rejected(.delayedEventNotFound) }
@@ -82,29 +68,7 @@ package struct RestartDelayedEvent: DelayedEventCommand {
     }
 }
 
-/// A command that sends a delayed event immediately, or cancels it.
-package struct FinishDelayedEvent: DelayedEventCommand {
-    package var id: DelayedEventID
-    /// Whether the event is sent. Otherwise it is cancelled.
-    package var sends: Bool
-
-    package init(_ id: DelayedEventID, sends: Bool) {
-        self.id = id
-        self.sends = sends
-    }
-
-    package static var kind: UInt8 { 132 }
-
-    package func encode(into writer: inout ByteWriter) {
-        id.encode(into: &writer)
-        writer.bool(sends)
-    }
-
-    package init(from reader: inout ByteReader) throws(DecodeError) {
-        id = try DelayedEventID(from: &reader)
-        sends = try reader.bool()
-    }
-
+extension FinishDelayedEvent {
     package var isAllowedOnLowDisk: Bool { !sends }
 
     package func decide(in decider: inout Decider, _ context: DecisionContext) throws -> Decision {
@@ -116,23 +80,9 @@ package struct FinishDelayedEvent: DelayedEventCommand {
     }
 }
 
-/// A command that sends a delayed event whose delay has passed, or discards it if its account is
-/// locked or suspended.
-///
-/// The leader issues this command to itself, and checks its timer immediately before the decision.
-package struct FireDelayedEvent: DelayedEventCommand {
-    package var id: DelayedEventID
-    package init(_ id: DelayedEventID) { self.id = id }
-
-    package static var kind: UInt8 { 133 }
+extension FireDelayedEvent {
     /// A repetition finds no row.
     package static var storesResult: Bool { false }
-
-    package func encode(into writer: inout ByteWriter) { id.encode(into: &writer) }
-
-    package init(from reader: inout ByteReader) throws(DecodeError) {
-        id = try DelayedEventID(from: &reader)
-    }
 
     package func decide(in decider: inout Decider, _ context: DecisionContext) throws -> Decision {
         guard let row = try row(in: decider) else { return .rejected(.delayedEventNotFound) }

@@ -1,35 +1,10 @@
-package import MatrixModel
+import MatrixModel
 import MatrixRules
 package import Primitives
 
-/// A message that asks a room to send a delayed event. The room authorizes the event when the
-/// message arrives, and records a result under `DelayedEventID.refusalID` if it rejects the event.
-package struct DelayedEventDue: PartitionMessage {
-    package static var kind: UInt8 { 133 }
+extension DelayedEventDue {
     package var restoreRule: RestoreRule { .undo }
     package var recoveryRule: RecoveryRule { .lost }
-    package var id: DelayedEventID
-    package var roomID: RoomID
-    /// The ciphertext of the `DelayedEventRow`.
-    package var ciphertext: [UInt8]
-
-    package init(_ id: DelayedEventID, roomID: RoomID, ciphertext: [UInt8]) {
-        self.id = id
-        self.roomID = roomID
-        self.ciphertext = ciphertext
-    }
-
-    package func encode(into writer: inout ByteWriter) {
-        id.encode(into: &writer)
-        writer.string(roomID)
-        writer.blob(ciphertext)
-    }
-
-    package init(from reader: inout ByteReader) throws(DecodeError) {
-        id = try DelayedEventID(from: &reader)
-        roomID = try reader.string()
-        ciphertext = Array(try reader.blob())
-    }
 
     package func apply(into rows: inout Projector, at place: FactPosition) throws {
         // There is nothing to apply, because the room's leader replaces this message with an event.
@@ -56,20 +31,9 @@ package struct DelayedEventDue: PartitionMessage {
     }
 }
 
-/// A command that asks a room whether it would accept a delayed event now. It changes nothing.
-package struct CheckDelayedEvent: CommandPayload {
-    package var event: DelayedEvent
-    package init(_ event: DelayedEvent) { self.event = event }
-
-    package static var kind: UInt8 { 134 }
+extension CheckDelayedEvent {
     package static var storesResult: Bool { false }
     package var scopes: [ByteString] { [] }
-
-    package func encode(into writer: inout ByteWriter) { event.encode(into: &writer) }
-
-    package init(from reader: inout ByteReader) throws(DecodeError) {
-        event = try DelayedEvent(from: &reader)
-    }
 
     package func decide(in decider: inout Decider, _ context: DecisionContext) throws -> Decision {
         var trial = decider

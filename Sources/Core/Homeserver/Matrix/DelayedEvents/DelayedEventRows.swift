@@ -1,36 +1,5 @@
 package import MatrixModel
-package import Primitives
 package import Projections
-
-/// A pending delayed event, stored in the partition of its sender's account.
-package struct DelayedEventRow: Row {
-    package var roomID: RoomID
-    package var timing: DelayTiming
-    /// The `DelayedEvent`, encrypted with both the room key and the sender's user key.
-    package var ciphertext: [UInt8]
-
-    package init(roomID: RoomID, timing: DelayTiming, ciphertext: [UInt8]) {
-        self.roomID = roomID
-        self.timing = timing
-        self.ciphertext = ciphertext
-    }
-
-    package func encode(into writer: inout ByteWriter) {
-        writer.string(roomID)
-        writer.varint(timing.delayMilliseconds)
-        writer.varint(timing.runningSince)
-        writer.blob(ciphertext)
-    }
-
-    package init(from reader: inout ByteReader) throws(DecodeError) {
-        roomID = try reader.string()
-        timing = DelayTiming(
-            delayMilliseconds: try reader.varint(),
-            runningSince: try reader.wallTime()
-        )
-        ciphertext = Array(try reader.blob())
-    }
-}
 
 extension StateKeys {
     /// The key of a pending delayed event.

@@ -2,33 +2,7 @@ import Encryption
 package import MatrixModel
 package import Primitives
 
-/// A command that stores a delayed event in the partition of its sender's account. The result is
-/// the number of the `DelayedEventID`, as decimal text.
-package struct ScheduleDelayedEvent: UserCommand {
-    package var event: DelayedEvent
-    package var roomKeyID: UInt64
-    package var delayMilliseconds: UInt64
-
-    package init(_ event: DelayedEvent, roomKeyID: UInt64, delayMilliseconds: UInt64) {
-        self.event = event
-        self.roomKeyID = roomKeyID
-        self.delayMilliseconds = delayMilliseconds
-    }
-
-    package static var kind: UInt8 { 130 }
-
-    package func encode(into writer: inout ByteWriter) {
-        event.encode(into: &writer)
-        writer.varint(roomKeyID)
-        writer.varint(delayMilliseconds)
-    }
-
-    package init(from reader: inout ByteReader) throws(DecodeError) {
-        event = try DelayedEvent(from: &reader)
-        roomKeyID = try reader.varint()
-        delayMilliseconds = try reader.varint()
-    }
-
+extension ScheduleDelayedEvent {
     package var userID: UserID { event.send.sender }
     package var scopes: [ByteString] { [ByteString(userID)] }
     package var largestContent: Int { event.send.largestContent }

@@ -1,59 +1,8 @@
-package import MatrixModel
+import MatrixModel
 package import Primitives
 package import Projections
 
-/// A command that claims one one-time key from each of the given devices of a user.
-///
-/// Each one-time key is returned only once. If a device has none left, its fallback key is
-/// returned.
-package struct ClaimKeys: CommandPayload {
-    /// A request for one key of a device.
-    package struct DeviceKeyRequest: Hashable, Sendable {
-        package var deviceID: DeviceID
-        package var algorithm: ByteString
-        package init(deviceID: DeviceID, algorithm: ByteString) {
-            self.deviceID = deviceID
-            self.algorithm = algorithm
-        }
-    }
-
-    package var userID: UserID
-    /// The requested keys, at most one for each device.
-    package var requests: [DeviceKeyRequest]
-    /// The user who claims the keys.
-    package var claimant: UserID?
-    /// Whether the claimant receives only fallback keys, so that the one-time keys remain for other
-    /// users.
-    package var isFallbackOnly = false
-    package init(userID: UserID, requests: [DeviceKeyRequest], claimant: UserID? = nil) {
-        self.userID = userID
-        self.requests = requests
-        self.claimant = claimant
-    }
-
-    package static var kind: UInt8 { 35 }
-    package static var version: UInt8 { 3 }
-
-    package func encode(into writer: inout ByteWriter) {
-        writer.string(userID)
-        writer.varint(requests.count)
-        for request in requests {
-            writer.string(request.deviceID)
-            writer.string(request.algorithm)
-        }
-        writer.optional(claimant)
-        writer.bool(isFallbackOnly)
-    }
-
-    package init(from reader: inout ByteReader) throws(DecodeError) {
-        userID = try reader.string()
-        requests = try reader.list(limit: Command.itemsMax) { reader throws(DecodeError) in
-            DeviceKeyRequest(deviceID: try reader.string(), algorithm: try reader.string())
-        }
-        claimant = try reader.optionalString()
-        isFallbackOnly = try reader.bool()
-    }
-
+extension ClaimKeys {
     static func scope(of user: UserID) -> ByteString { "\(user)\u{0}keys" }
     package var scopes: [ByteString] {
         #if PLANTED_BUGS

@@ -1,54 +1,10 @@
 import Encryption
-package import MatrixModel
-package import Primitives
+import MatrixModel
+import Primitives
 import Projections
 
-/// A fact that records the new keys that a device has uploaded.
-package struct DeviceKeysUploaded: FactPayload {
-    package static var kind: UInt8 { 44 }
+extension DeviceKeysUploaded {
     package var restoreRule: RestoreRule { .sessions(.voidOneTimeKeys(self)) }
-    package var userID: UserID
-    package var deviceID: DeviceID
-    /// The identity keys, or empty if they are unchanged.
-    package var published: [UInt8]
-    package var oneTime: [NamedKey]
-    package var fallbacks: [NamedKey]
-    /// The names of long-claimed one-time keys that no longer need to be remembered.
-    package var forgotten: [ByteString]
-
-    package init(
-        userID: UserID,
-        deviceID: DeviceID,
-        published: [UInt8],
-        oneTime: [NamedKey],
-        fallbacks: [NamedKey],
-        forgotten: [ByteString]
-    ) {
-        self.userID = userID
-        self.deviceID = deviceID
-        self.published = published
-        self.oneTime = oneTime
-        self.fallbacks = fallbacks
-        self.forgotten = forgotten
-    }
-
-    package func encode(into writer: inout ByteWriter) {
-        writer.string(userID)
-        writer.string(deviceID)
-        writer.blob(published)
-        writer.keys(oneTime)
-        writer.keys(fallbacks)
-        writer.strings(forgotten)
-    }
-
-    package init(from reader: inout ByteReader) throws(DecodeError) {
-        userID = try reader.string()
-        deviceID = try reader.string()
-        published = Array(try reader.blob())
-        oneTime = try reader.keys()
-        fallbacks = try reader.keys()
-        forgotten = try reader.strings(limit: EntryBody.factsMax)
-    }
 
     package func apply(
         into rows: inout Projector,

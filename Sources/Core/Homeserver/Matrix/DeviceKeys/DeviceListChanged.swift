@@ -3,29 +3,9 @@ import MatrixRules
 package import Primitives
 package import Projections
 
-/// A message that notifies a room that a member's devices or keys have changed, so that other
-/// members query the keys again.
-package struct DeviceListChanged: PartitionMessage {
-    package static var kind: UInt8 { 66 }
+extension DeviceListChanged {
     package var restoreRule: RestoreRule { .undo }
     package var recoveryRule: RecoveryRule { .reconciled }
-    package var userID: UserID
-    package var roomID: RoomID
-
-    package init(userID: UserID, roomID: RoomID) {
-        self.userID = userID
-        self.roomID = roomID
-    }
-
-    package func encode(into writer: inout ByteWriter) {
-        writer.string(userID)
-        writer.string(roomID)
-    }
-
-    package init(from reader: inout ByteReader) throws(DecodeError) {
-        userID = try reader.string()
-        roomID = try reader.string()
-    }
 
     package func apply(
         into rows: inout Projector,

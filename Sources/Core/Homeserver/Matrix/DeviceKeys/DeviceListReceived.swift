@@ -1,31 +1,8 @@
 package import MatrixModel
-package import Primitives
 package import Projections
 
-/// A fact that records the outbox sequence number of a `DeviceListChanged` from another region.
-///
-/// A node that cannot reach the user's partition compares this number with its own replica, to
-/// detect that clients may already know of keys that the replica lacks.
-package struct DeviceListReceived: FactPayload {
-    package static var kind: UInt8 { 215 }
+extension DeviceListReceived {
     package var restoreRule: RestoreRule { .undo }
-    package var userID: UserID
-    package var sequence: UInt64
-
-    package init(userID: UserID, sequence: UInt64) {
-        self.userID = userID
-        self.sequence = sequence
-    }
-
-    package func encode(into writer: inout ByteWriter) {
-        writer.string(userID)
-        writer.varint(sequence)
-    }
-
-    package init(from reader: inout ByteReader) throws(DecodeError) {
-        userID = try reader.string()
-        sequence = try reader.varint()
-    }
 
     package func apply(into rows: inout Projector, at place: FactPosition) throws {
         rows.put(rows.keys.deviceListSequence(userID), Counter(sequence))

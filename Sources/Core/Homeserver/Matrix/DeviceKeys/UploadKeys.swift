@@ -1,4 +1,4 @@
-package import MatrixModel
+import MatrixModel
 package import Primitives
 import Projections
 
@@ -8,8 +8,7 @@ extension MatrixError {
     )
 }
 
-/// A command that publishes a device's identity keys, one-time keys and fallback keys.
-package struct UploadKeys: UserCommand {
+extension UploadKeys {
     /// The maximum number of unclaimed one-time keys for one device. Clients maintain 50 to 100.
     package static let oneTimeMax = 1_000
     /// The maximum number of key algorithms for one device. Clients use two or three.
@@ -17,44 +16,6 @@ package struct UploadKeys: UserCommand {
     /// The number of names of claimed keys that are remembered. It covers more than one upload and
     /// its retries.
     static let namesMax = 500
-
-    package var userID: UserID
-    package var deviceID: DeviceID
-    /// The signed identity keys in canonical JSON, or empty if the upload contains none.
-    package var published: [UInt8]
-    package var oneTime: [NamedKey]
-    package var fallbacks: [NamedKey]
-    package init(
-        userID: UserID,
-        deviceID: DeviceID,
-        published: [UInt8] = [],
-        oneTime: [NamedKey] = [],
-        fallbacks: [NamedKey] = []
-    ) {
-        self.userID = userID
-        self.deviceID = deviceID
-        self.published = published
-        self.oneTime = oneTime
-        self.fallbacks = fallbacks
-    }
-
-    package static var kind: UInt8 { 34 }
-
-    package func encode(into writer: inout ByteWriter) {
-        writer.string(userID)
-        writer.string(deviceID)
-        writer.blob(published)
-        writer.keys(oneTime)
-        writer.keys(fallbacks)
-    }
-
-    package init(from reader: inout ByteReader) throws(DecodeError) {
-        userID = try reader.string()
-        deviceID = try reader.string()
-        published = Array(try reader.blob())
-        oneTime = try reader.keys()
-        fallbacks = try reader.keys()
-    }
 
     package var bytesRecorded: Int {
         (oneTime + fallbacks).reduce(published.count + Command.entryOverheadBytes) {

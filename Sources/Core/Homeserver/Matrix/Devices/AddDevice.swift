@@ -1,66 +1,8 @@
 import Encryption
-package import MatrixModel
+import MatrixModel
 package import Primitives
 
-/// A command that logs a device in. It carries the MAC of the access token, never the token itself.
-///
-/// An existing device keeps its data and gets a new token. If the user has reached the device
-/// limit, a new device replaces the least recently used one.
-package struct AddDevice: UserCommand {
-    package var userID: UserID
-    package var deviceID: DeviceID
-    package var tokenMAC: [UInt8]
-    package var displayName: String?
-    /// The time at which the gateway last saw each of the user's other devices. For a device that
-    /// is not listed, its login time is used.
-    package var lastSeen: [DeviceID: WallTime]
-    /// An opaque identifier of the network from which the login comes, which only the servers can
-    /// compute, or 0 for none.
-    package var network: UInt64
-    package init(
-        userID: UserID,
-        deviceID: DeviceID,
-        tokenMAC: [UInt8],
-        displayName: String?,
-        lastSeen: [DeviceID: WallTime] = [:],
-        network: UInt64 = 0
-    ) {
-        self.userID = userID
-        self.deviceID = deviceID
-        self.tokenMAC = tokenMAC
-        self.displayName = displayName
-        self.lastSeen = lastSeen
-        self.network = network
-    }
-
-    package static var kind: UInt8 { 26 }
-    package static var version: UInt8 { 2 }
-
-    package func encode(into writer: inout ByteWriter) {
-        writer.string(userID)
-        writer.string(deviceID)
-        writer.blob(tokenMAC)
-        writer.optional(displayName)
-        writer.varint(lastSeen.count)
-        for (device, time) in lastSeen.sorted(by: { $0.key < $1.key }) {
-            writer.string(device)
-            writer.varint(time)
-        }
-        writer.u64(network)
-    }
-
-    package init(from reader: inout ByteReader) throws(DecodeError) {
-        userID = try reader.string()
-        deviceID = try reader.string()
-        tokenMAC = Array(try reader.blob())
-        displayName = try reader.optionalString()
-        let seen = try reader.list(limit: Command.itemsMax) { reader throws(DecodeError) in
-            (try reader.string() as DeviceID, try reader.wallTime())
-        }
-        lastSeen = Dictionary(seen) { $1 }
-        network = try reader.u64()
-    }
-
+extension AddDevice {
     package var scopes: [ByteString] { MembershipRow.scopes(ofDevicesOf: userID) }
 
     package func decide(

@@ -1,20 +1,8 @@
 package import MatrixModel
 package import Primitives
 
-/// A fact that records that a device logged in, or that an existing device got a new token.
-package struct DeviceAdded: FactPayload {
-    package static var kind: UInt8 { 33 }
+extension DeviceAdded {
     package var restoreRule: RestoreRule { .sessions(.revokeReplacedToken(self)) }
-    package static var version: UInt8 { 3 }
-    package var userID: UserID
-    package var deviceID: DeviceID
-    package var tokenMAC: [UInt8]
-    package var createdAt: WallTime
-    package var sealedName: [UInt8]
-    /// The new value of `AccountRow.networks`: the networks from which the user has logged in.
-    package var networks: [UInt64]
-    /// The time of this login. It is later than `createdAt` if the device existed before.
-    package var loggedInAt: WallTime
 
     package init(
         userID: UserID,
@@ -33,28 +21,6 @@ package struct DeviceAdded: FactPayload {
         self.networks = networks
         self.loggedInAt = loggedInAt ?? createdAt
     }
-
-    package func encode(into writer: inout ByteWriter) {
-        writer.string(userID)
-        writer.string(deviceID)
-        writer.blob(tokenMAC)
-        writer.varint(createdAt)
-        writer.blob(sealedName)
-        writer.networks(networks)
-        writer.varint(loggedInAt)
-    }
-
-    package init(from reader: inout ByteReader) throws(DecodeError) {
-        userID = try reader.string()
-        deviceID = try reader.string()
-        tokenMAC = Array(try reader.blob())
-        createdAt = try reader.wallTime()
-        sealedName = Array(try reader.blob())
-        networks = try reader.networks()
-        loggedInAt = try reader.wallTime()
-    }
-
-    package var encryptedItems: [[UInt8]] { [sealedName] }
 
     package func apply(
         into rows: inout Projector,

@@ -1,32 +1,8 @@
-package import MatrixModel
-package import Primitives
+import Primitives
 import Projections
 
-/// A fact that records a device's new display name, encrypted.
-package struct DeviceRenamed: FactPayload {
-    package static var kind: UInt8 { 34 }
+extension DeviceRenamed {
     package var restoreRule: RestoreRule { .undo }
-    package var userID: UserID
-    package var deviceID: DeviceID
-    package var sealedName: [UInt8]
-
-    package init(userID: UserID, deviceID: DeviceID, sealedName: [UInt8]) {
-        self.userID = userID
-        self.deviceID = deviceID
-        self.sealedName = sealedName
-    }
-
-    package func encode(into writer: inout ByteWriter) {
-        writer.string(userID)
-        writer.string(deviceID)
-        writer.blob(sealedName)
-    }
-
-    package init(from reader: inout ByteReader) throws(DecodeError) {
-        userID = try reader.string()
-        deviceID = try reader.string()
-        sealedName = Array(try reader.blob())
-    }
 
     package func apply(
         into rows: inout Projector,

@@ -1,28 +1,8 @@
-package import MatrixModel
-package import Primitives
+import Primitives
 import Projections
 
-/// A fact that records that devices logged out, which revokes their tokens.
-package struct DevicesRemoved: FactPayload {
-    package static var kind: UInt8 { 35 }
+extension DevicesRemoved {
     package var restoreRule: RestoreRule { .sessions(.signOut(self)) }
-    package var userID: UserID
-    package var deviceIDs: [DeviceID]
-
-    package init(userID: UserID, deviceIDs: [DeviceID]) {
-        self.userID = userID
-        self.deviceIDs = deviceIDs
-    }
-
-    package func encode(into writer: inout ByteWriter) {
-        writer.string(userID)
-        writer.strings(deviceIDs)
-    }
-
-    package init(from reader: inout ByteReader) throws(DecodeError) {
-        userID = try reader.string()
-        deviceIDs = try reader.strings(limit: EntryBody.factsMax)
-    }
 
     package func apply(
         into rows: inout Projector,

@@ -1,30 +1,6 @@
-package import MatrixModel
 package import Primitives
 
-/// A command that logs devices out.
-///
-/// If `deviceIDs` is empty, it logs out all devices except the dehydrated device, and also cancels
-/// pending logins.
-package struct RemoveDevices: UserCommand {
-    package var userID: UserID
-    package var deviceIDs: [DeviceID]
-    package init(userID: UserID, deviceIDs: [DeviceID]) {
-        self.userID = userID
-        self.deviceIDs = deviceIDs
-    }
-
-    package static var kind: UInt8 { 28 }
-
-    package func encode(into writer: inout ByteWriter) {
-        writer.string(userID)
-        writer.strings(deviceIDs)
-    }
-
-    package init(from reader: inout ByteReader) throws(DecodeError) {
-        userID = try reader.string()
-        deviceIDs = try reader.strings(limit: Command.itemsMax)
-    }
-
+extension RemoveDevices {
     package var scopes: [ByteString] { MembershipRow.scopes(ofDevicesOf: userID) }
     package var isAllowedOnLowDisk: Bool { true }
 

@@ -1,32 +1,7 @@
-import Encryption
-package import MatrixModel
+import MatrixModel
 package import Primitives
 
-/// A command that changes the display name of a device.
-package struct RenameDevice: UserCommand {
-    package var userID: UserID
-    package var deviceID: DeviceID
-    package var name: String
-    package init(userID: UserID, deviceID: DeviceID, name: String) {
-        self.userID = userID
-        self.deviceID = deviceID
-        self.name = name
-    }
-
-    package static var kind: UInt8 { 27 }
-
-    package func encode(into writer: inout ByteWriter) {
-        writer.string(userID)
-        writer.string(deviceID)
-        writer.string(name)
-    }
-
-    package init(from reader: inout ByteReader) throws(DecodeError) {
-        userID = try reader.string()
-        deviceID = try reader.string()
-        name = try reader.string()
-    }
-
+extension RenameDevice {
     package var scopes: [ByteString] { MembershipRow.scopes(ofDevicesOf: userID) }
 
     package func decide(

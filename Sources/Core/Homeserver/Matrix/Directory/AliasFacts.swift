@@ -1,37 +1,9 @@
-package import MatrixModel
+import MatrixModel
 package import Primitives
 import Projections
 
-/// A fact that reserves an alias for a room. The reservation lapses at `expiresAt` unless it is
-/// confirmed.
-package struct AliasReserved: FactPayload {
-    package static var kind: UInt8 { 50 }
+extension AliasReserved {
     package var restoreRule: RestoreRule { .undo }
-    package var alias: RoomAlias
-    package var roomID: RoomID
-    package var creator: UserID
-    package var expiresAt: WallTime
-
-    package init(alias: RoomAlias, roomID: RoomID, creator: UserID, expiresAt: WallTime) {
-        self.alias = alias
-        self.roomID = roomID
-        self.creator = creator
-        self.expiresAt = expiresAt
-    }
-
-    package func encode(into writer: inout ByteWriter) {
-        writer.string(alias)
-        writer.string(roomID)
-        writer.string(creator)
-        writer.varint(expiresAt)
-    }
-
-    package init(from reader: inout ByteReader) throws(DecodeError) {
-        alias = try reader.string()
-        roomID = try reader.string()
-        creator = try reader.string()
-        expiresAt = try reader.wallTime()
-    }
 
     package func apply(
         into rows: inout Projector,
@@ -47,32 +19,9 @@ package struct AliasReserved: FactPayload {
     }
 }
 
-/// A fact, also sent between partitions, that makes an alias point to a room.
-package struct AliasConfirmed: PartitionMessage {
-    package static var kind: UInt8 { 51 }
+extension AliasConfirmed {
     package var restoreRule: RestoreRule { .undo }
     package var recoveryRule: RecoveryRule { .lost }
-    package var alias: RoomAlias
-    package var roomID: RoomID
-    package var creator: UserID
-
-    package init(alias: RoomAlias, roomID: RoomID, creator: UserID) {
-        self.alias = alias
-        self.roomID = roomID
-        self.creator = creator
-    }
-
-    package func encode(into writer: inout ByteWriter) {
-        writer.string(alias)
-        writer.string(roomID)
-        writer.string(creator)
-    }
-
-    package init(from reader: inout ByteReader) throws(DecodeError) {
-        alias = try reader.string()
-        roomID = try reader.string()
-        creator = try reader.string()
-    }
 
     package func apply(
         into rows: inout Projector,
@@ -103,23 +52,8 @@ package struct AliasConfirmed: PartitionMessage {
     }
 }
 
-/// A fact that records the removal of an alias.
-package struct AliasRemoved: FactPayload {
-    package static var kind: UInt8 { 52 }
+extension AliasRemoved {
     package var restoreRule: RestoreRule { .undo }
-    package var alias: RoomAlias
-
-    package init(alias: RoomAlias) {
-        self.alias = alias
-    }
-
-    package func encode(into writer: inout ByteWriter) {
-        writer.string(alias)
-    }
-
-    package init(from reader: inout ByteReader) throws(DecodeError) {
-        alias = try reader.string()
-    }
 
     package func apply(
         into rows: inout Projector,

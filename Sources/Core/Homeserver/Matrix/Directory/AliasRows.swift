@@ -1,33 +1,5 @@
 package import MatrixModel
-package import Primitives
 package import Projections
-
-/// A stored room alias, either reserved or confirmed.
-package struct AliasRow: Row {
-    package var roomID: RoomID
-    package var creator: UserID
-    package var isConfirmed: Bool
-    /// The end of the reservation, or `.zero` for a confirmed alias.
-    package var expiresAt: WallTime
-    package init(roomID: RoomID, creator: UserID, isConfirmed: Bool, expiresAt: WallTime) {
-        self.roomID = roomID
-        self.creator = creator
-        self.isConfirmed = isConfirmed
-        self.expiresAt = expiresAt
-    }
-    package func encode(into writer: inout ByteWriter) {
-        writer.string(roomID)
-        writer.string(creator)
-        writer.bool(isConfirmed)
-        writer.varint(expiresAt)
-    }
-    package init(from reader: inout ByteReader) throws(DecodeError) {
-        roomID = try reader.string()
-        creator = try reader.string()
-        isConfirmed = try reader.bool()
-        expiresAt = try reader.wallTime()
-    }
-}
 
 extension StateKeys {
     package func alias(_ alias: RoomAlias) -> RowKey<AliasRow> { RowKey(key(.alias).last(alias)) }

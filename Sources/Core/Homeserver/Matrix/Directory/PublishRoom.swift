@@ -1,32 +1,8 @@
-package import MatrixModel
+import MatrixModel
 import MatrixRules
 package import Primitives
 
-/// A command that adds a room to the public room directory or removes it.
-package struct PublishRoom: UserCommand {
-    package var roomID: RoomID
-    package var userID: UserID
-    package var isPublic: Bool
-    package init(roomID: RoomID, userID: UserID, isPublic: Bool) {
-        self.roomID = roomID
-        self.userID = userID
-        self.isPublic = isPublic
-    }
-
-    package static var kind: UInt8 { 3 }
-
-    package func encode(into writer: inout ByteWriter) {
-        writer.string(roomID)
-        writer.string(userID)
-        writer.bool(isPublic)
-    }
-
-    package init(from reader: inout ByteReader) throws(DecodeError) {
-        roomID = try reader.string()
-        userID = try reader.string()
-        isPublic = try reader.bool()
-    }
-
+extension PublishRoom {
     /// No scope is needed, because the `RoomHead` includes changes that are in flight.
     package var scopes: [ByteString] { [] }
 

@@ -1,21 +1,7 @@
-package import MatrixModel
+import MatrixModel
 package import Primitives
 
-/// A command that removes an alias, whether confirmed or only reserved.
-package struct RemoveAlias: CommandPayload {
-    package var alias: RoomAlias
-    package init(alias: RoomAlias) { self.alias = alias }
-
-    package static var kind: UInt8 { 41 }
-
-    package func encode(into writer: inout ByteWriter) {
-        writer.string(alias)
-    }
-
-    package init(from reader: inout ByteReader) throws(DecodeError) {
-        alias = try reader.string()
-    }
-
+extension RemoveAlias {
     package var scopes: [ByteString] { [ByteString(alias)] }
     package var isAllowedOnLowDisk: Bool { true }
 

@@ -1,28 +1,8 @@
-package import MatrixModel
-package import Primitives
+import MatrixModel
 import Projections
 
-/// A fact that records that a room was added to or removed from the public room directory.
-package struct RoomPublished: FactPayload {
-    package static var kind: UInt8 { 3 }
+extension RoomPublished {
     package var restoreRule: RestoreRule { .undo }
-    package var roomID: RoomID
-    package var isPublic: Bool
-
-    package init(roomID: RoomID, isPublic: Bool) {
-        self.roomID = roomID
-        self.isPublic = isPublic
-    }
-
-    package func encode(into writer: inout ByteWriter) {
-        writer.string(roomID)
-        writer.bool(isPublic)
-    }
-
-    package init(from reader: inout ByteReader) throws(DecodeError) {
-        roomID = try reader.string()
-        isPublic = try reader.bool()
-    }
 
     package func apply(
         into rows: inout Projector,

@@ -1,58 +1,11 @@
-import Encryption
-package import MatrixModel
+import MatrixModel
 package import Primitives
 import Projections
 
-/// A command that adds keys to a key backup or removes them. An existing key is replaced only by a
-/// better one.
-package struct BackUpKeys: UserCommand {
-    /// One key to store or remove.
-    package struct Key: Hashable, Sendable {
-        package var id: BackedUpKeyID
-        /// The key to store, or nil to remove the key from the backup.
-        package var row: BackedUpKeyRow?
-        package init(id: BackedUpKeyID, row: BackedUpKeyRow?) {
-            self.id = id
-            self.row = row
-        }
-        func encode(into writer: inout ByteWriter) {
-            id.encode(into: &writer)
-            writer.bool(row != nil)
-            row?.encode(into: &writer)
-        }
-        init(from reader: inout ByteReader) throws(DecodeError) {
-            id = try BackedUpKeyID(from: &reader)
-            row = try reader.bool() ? BackedUpKeyRow(from: &reader) : nil
-        }
-    }
-
+extension BackUpKeys {
     /// The maximum number of keys in one command, chosen so that one iteration of the Raft
     /// scheduler does not noticeably delay other work.
     package static let keysMax = 100
-
-    package var userID: UserID
-    package var version: UInt64
-    /// The keys, without duplicates.
-    package var keys: [Key]
-    package init(userID: UserID, version: UInt64, keys: [Key]) {
-        self.userID = userID
-        self.version = version
-        self.keys = keys
-    }
-
-    package static var kind: UInt8 { 43 }
-
-    package func encode(into writer: inout ByteWriter) {
-        writer.string(userID)
-        writer.varint(version)
-        writer.keys(keys)
-    }
-
-    package init(from reader: inout ByteReader) throws(DecodeError) {
-        userID = try reader.string()
-        version = try reader.varint()
-        keys = try reader.backedUpKeys()
-    }
 
     package var bytesRecorded: Int {
         keys.reduce(Command.entryOverheadBytes) { $0 + 256 + ($1.row?.data.count ?? 0) }
@@ -133,31 +86,8 @@ package struct BackUpKeys: UserCommand {
     }
 }
 
-/// A fact that records keys added to, replaced in or removed from a key backup.
-package struct KeysBackedUp: FactPayload {
-    package static var kind: UInt8 { 55 }
+extension KeysBackedUp {
     package var restoreRule: RestoreRule { .undo }
-    package var userID: UserID
-    package var version: UInt64
-    package var keys: [BackUpKeys.Key]
-
-    package init(userID: UserID, version: UInt64, keys: [BackUpKeys.Key]) {
-        self.userID = userID
-        self.version = version
-        self.keys = keys
-    }
-
-    package func encode(into writer: inout ByteWriter) {
-        writer.string(userID)
-        writer.varint(version)
-        writer.keys(keys)
-    }
-
-    package init(from reader: inout ByteReader) throws(DecodeError) {
-        userID = try reader.string()
-        version = try reader.varint()
-        keys = try reader.backedUpKeys()
-    }
 
     package func apply(
         into rows: inout Projector,
@@ -178,20 +108,5 @@ package struct KeysBackedUp: FactPayload {
         }
         backup.changes += 1
         rows.put(backupKey, backup)
-    }
-}
-
-extension ByteWriter {
-    fileprivate mutating func keys(_ keys: [BackUpKeys.Key]) {
-        varint(keys.count)
-        for key in keys { key.encode(into: &self) }
-    }
-}
-
-extension ByteReader {
-    fileprivate mutating func backedUpKeys() throws(DecodeError) -> [BackUpKeys.Key] {
-        try list(limit: BackUpKeys.keysMax) { reader throws(DecodeError) in
-            try BackUpKeys.Key(from: &reader)
-        }
     }
 }

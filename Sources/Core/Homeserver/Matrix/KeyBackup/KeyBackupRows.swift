@@ -1,90 +1,10 @@
 package import Encryption
 package import MatrixModel
-package import Primitives
+import Primitives
 package import Projections
 
-/// The metadata of a backup of a user's message keys, which clients encrypt and the server cannot
-/// read.
-///
-/// Backup versions are increasing numbers and are never reused.
-package struct KeyBackupRow: Row, Hashable {
-    package var algorithm: ByteString
-    /// A JSON object that is opaque to the server.
-    package var authData: [UInt8]
-    package var count: UInt64
-    /// A counter that increases with each change to the keys.
-    package var changes: UInt64
-    package init(algorithm: ByteString, authData: [UInt8], count: UInt64 = 0, changes: UInt64 = 0) {
-        self.algorithm = algorithm
-        self.authData = authData
-        self.count = count
-        self.changes = changes
-    }
-    package func encode(into writer: inout ByteWriter) {
-        writer.string(algorithm)
-        writer.blob(authData)
-        writer.varint(count)
-        writer.varint(changes)
-    }
-    package init(from reader: inout ByteReader) throws(DecodeError) {
-        algorithm = try reader.string()
-        authData = Array(try reader.blob())
-        count = try reader.varint()
-        changes = try reader.varint()
-    }
-}
-
-/// The identifier of a key in a backup: its room and its session.
-package struct BackedUpKeyID: Hashable, Sendable {
-    package var roomID: RoomID
-    package var sessionID: ByteString
-    package init(roomID: RoomID, sessionID: ByteString) {
-        self.roomID = roomID
-        self.sessionID = sessionID
-    }
-
-    func encode(into writer: inout ByteWriter) {
-        writer.string(roomID)
-        writer.string(sessionID)
-    }
-    init(from reader: inout ByteReader) throws(DecodeError) {
-        roomID = try reader.string()
-        sessionID = try reader.string()
-    }
-}
-
-/// One key in a key backup. Of two keys for the same session, the better one is retained.
-package struct BackedUpKeyRow: Row, Hashable {
-    package var firstMessageIndex: UInt64
-    package var forwardedCount: UInt64
-    package var isVerified: Bool
-    /// The `session_data` JSON object. The server encrypts it again, so that erasing the user also
-    /// erases the key.
-    package var data: [UInt8]
-    package init(
-        firstMessageIndex: UInt64,
-        forwardedCount: UInt64,
-        isVerified: Bool,
-        data: [UInt8]
-    ) {
-        self.firstMessageIndex = firstMessageIndex
-        self.forwardedCount = forwardedCount
-        self.isVerified = isVerified
-        self.data = data
-    }
+extension BackedUpKeyRow {
     package var sizeHint: Int { 48 + data.count }
-    package func encode(into writer: inout ByteWriter) {
-        writer.varint(firstMessageIndex)
-        writer.varint(forwardedCount)
-        writer.bool(isVerified)
-        writer.blob(data)
-    }
-    package init(from reader: inout ByteReader) throws(DecodeError) {
-        firstMessageIndex = try reader.varint()
-        forwardedCount = try reader.varint()
-        isVerified = try reader.bool()
-        data = Array(try reader.blob())
-    }
 
     /// Returns whether this key should replace `other`. A verified key wins, then the lower first
     /// message index, then the lower forwarded count.

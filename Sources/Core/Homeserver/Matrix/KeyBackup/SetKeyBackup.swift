@@ -1,40 +1,9 @@
 package import MatrixModel
 package import Primitives
-import Projections
 
-/// A command that creates a key backup, updates its `auth_data` or deletes it.
-package struct SetKeyBackup: UserCommand {
+extension SetKeyBackup {
     /// The maximum number of backups for one user. Clients normally delete the previous backup.
     package static let countMax = 20
-
-    package var userID: UserID
-    /// The version to modify, or 0 to create a backup.
-    package var version: UInt64
-    package var algorithm: ByteString
-    /// A JSON object; empty to delete the backup with all its keys.
-    package var authData: [UInt8]
-    package init(userID: UserID, version: UInt64, algorithm: ByteString, authData: [UInt8]) {
-        self.userID = userID
-        self.version = version
-        self.algorithm = algorithm
-        self.authData = authData
-    }
-
-    package static var kind: UInt8 { 42 }
-
-    package func encode(into writer: inout ByteWriter) {
-        writer.string(userID)
-        writer.varint(version)
-        writer.string(algorithm)
-        writer.blob(authData)
-    }
-
-    package init(from reader: inout ByteReader) throws(DecodeError) {
-        userID = try reader.string()
-        version = try reader.varint()
-        algorithm = try reader.string()
-        authData = Array(try reader.blob())
-    }
 
     package var bytesRecorded: Int { authData.count + Command.entryOverheadBytes }
     package var isAllowedOnLowDisk: Bool { authData.isEmpty }
@@ -84,40 +53,12 @@ extension MatrixError {
     package static let noKeyBackup = MatrixError.notFound("Key backup version not found")
 }
 
-/// A fact that records that a key backup was created, updated or deleted.
-package struct KeyBackupSet: FactPayload {
-    package static var kind: UInt8 { 54 }
+extension KeyBackupSet {
     package var restoreRule: RestoreRule { .undo }
-    package var userID: UserID
-    package var version: UInt64
-    package var algorithm: ByteString
-    /// The backup's `auth_data`, or empty if the backup was deleted.
-    package var authData: [UInt8]
-
-    package init(userID: UserID, version: UInt64, algorithm: ByteString, authData: [UInt8]) {
-        self.userID = userID
-        self.version = version
-        self.algorithm = algorithm
-        self.authData = authData
-    }
 
     /// Creates a fact that deletes a backup.
     init(withoutVersion version: UInt64, of userID: UserID) {
         self.init(userID: userID, version: version, algorithm: "", authData: [])
-    }
-
-    package func encode(into writer: inout ByteWriter) {
-        writer.string(userID)
-        writer.varint(version)
-        writer.string(algorithm)
-        writer.blob(authData)
-    }
-
-    package init(from reader: inout ByteReader) throws(DecodeError) {
-        userID = try reader.string()
-        version = try reader.varint()
-        algorithm = try reader.string()
-        authData = Array(try reader.blob())
     }
 
     package func apply(

@@ -2,19 +2,9 @@ package import MatrixModel
 package import Primitives
 package import Projections
 
-/// A command that quarantines files that a legal hold preserves, and marks them for removal after
-/// the hold is lifted.
-package struct DeferMediaPurge: CommandPayload {
-    package var files: MediaRemoved
-
+extension DeferMediaPurge {
     package init(userID: UserID, mediaIDs: [String]) {
         files = MediaRemoved(userID: userID, mediaIDs: mediaIDs)
-    }
-
-    package static var kind: UInt8 { 240 }
-    package func encode(into writer: inout ByteWriter) { files.encode(into: &writer) }
-    package init(from reader: inout ByteReader) throws(DecodeError) {
-        files = try MediaRemoved(from: &reader)
     }
 
     package var scopes: [ByteString] { [] }
@@ -29,19 +19,8 @@ package struct DeferMediaPurge: CommandPayload {
     }
 }
 
-/// A fact that quarantines files of one user and marks them for removal.
-package struct MediaPurgeDeferred: FactPayload {
-    package static var kind: UInt8 { 239 }
+extension MediaPurgeDeferred {
     package var restoreRule: RestoreRule { .media(.keepDeferredPurge) }
-    /// The removal that a legal hold prevents.
-    package var purge: MediaRemoved
-
-    package init(_ purge: MediaRemoved) { self.purge = purge }
-
-    package func encode(into writer: inout ByteWriter) { purge.encode(into: &writer) }
-    package init(from reader: inout ByteReader) throws(DecodeError) {
-        purge = try MediaRemoved(from: &reader)
-    }
 
     package func apply(into rows: inout Projector, at position: FactPosition) throws {
         let userID = purge.userID

@@ -1,19 +1,6 @@
-import MatrixModel
 package import Primitives
 
-/// A command that makes a partition reject deletions that were prepared before a new legal hold.
-///
-/// Keys and files are not stored in the partition of the held room, so their leaders cannot read
-/// the hold. A deletion therefore notes its partition's applied index, then reads the holds, and
-/// submits the index as `checkedAt`. A new hold is followed by this command. A deletion that missed
-/// the hold noted an index before the fence, so it either precedes the fence or is rejected.
-package struct FenceDeletions: CommandPayload {
-    package init() {}
-
-    package static var kind: UInt8 { 239 }
-    package func encode(into writer: inout ByteWriter) {}
-    package init(from reader: inout ByteReader) throws(DecodeError) {}
-
+extension FenceDeletions {
     package static var storesResult: Bool { false }
     package var scopes: [ByteString] { [] }
     package var isAllowedOnLowDisk: Bool { true }

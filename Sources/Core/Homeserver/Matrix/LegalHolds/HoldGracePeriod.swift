@@ -1,30 +1,10 @@
-package import MatrixModel
+import MatrixModel
 package import Primitives
 package import Projections
 
-/// A command that starts or ends the grace period of a legal hold. During that period the room is
-/// not held, but a new hold recovers the originals of the events that were redacted under the old.
-package struct SetHoldGrace: CommandPayload {
+extension SetHoldGrace {
     /// The length of the grace period: seven days.
     package static let periodMilliseconds = 7 * millisecondsPerDay
-
-    package var roomID: RoomID
-    /// True lifts the hold and starts the period. False ends the period if it is over.
-    package var starts: Bool
-
-    package init(roomID: RoomID, starts: Bool) { (self.roomID, self.starts) = (roomID, starts) }
-
-    package static var kind: UInt8 { 193 }
-
-    package func encode(into writer: inout ByteWriter) {
-        writer.string(roomID)
-        writer.bool(starts)
-    }
-
-    package init(from reader: inout ByteReader) throws(DecodeError) {
-        roomID = try reader.string()
-        starts = try reader.bool()
-    }
 
     package var scopes: [ByteString] { [SetLegalHold.scope(of: roomID)] }
     package var isAllowedOnLowDisk: Bool { true }
@@ -46,28 +26,8 @@ package struct SetHoldGrace: CommandPayload {
     }
 }
 
-/// A fact that replaces a legal hold with a grace period, or deletes the record of that period.
-package struct HoldGraceSet: FactPayload {
-    package static var kind: UInt8 { 193 }
+extension HoldGraceSet {
     package var restoreRule: RestoreRule { .dropLaterHold(self) }
-    package var roomID: RoomID
-    /// The end of the period, or nil to delete the record.
-    package var endsAt: WallTime?
-
-    package init(roomID: RoomID, endsAt: WallTime?) {
-        (self.roomID, self.endsAt) = (roomID, endsAt)
-    }
-
-    package func encode(into writer: inout ByteWriter) {
-        writer.string(roomID)
-        writer.bool(endsAt != nil)
-        if let endsAt { writer.varint(endsAt) }
-    }
-
-    package init(from reader: inout ByteReader) throws(DecodeError) {
-        roomID = try reader.string()
-        endsAt = try reader.bool() ? try reader.wallTime() : nil
-    }
 
     package func apply(into rows: inout Projector, at position: FactPosition) throws {
         if let endsAt {
@@ -77,15 +37,6 @@ package struct HoldGraceSet: FactPayload {
             rows.delete(rows.keys.holdGrace(roomID))
         }
     }
-}
-
-/// The grace period of a room's most recently lifted hold.
-struct HoldGraceRow: Row {
-    var endsAt: WallTime
-    init(endsAt: WallTime) { self.endsAt = endsAt }
-
-    func encode(into writer: inout ByteWriter) { writer.varint(endsAt) }
-    init(from reader: inout ByteReader) throws(DecodeError) { endsAt = try reader.wallTime() }
 }
 
 extension StateKeys {

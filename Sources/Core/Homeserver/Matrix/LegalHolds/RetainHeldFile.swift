@@ -1,34 +1,7 @@
 import Encryption
-package import MatrixModel
 package import Primitives
-import Projections
 
-/// A command that lets a file outlast the erasure of its uploader, because a legal hold preserves
-/// the file. It encrypts the file's key with another user key, and drops the file's name.
-package struct RetainHeldFile: CommandPayload {
-    package var userID: UserID
-    package var mediaID: String
-    /// The ID of a user key that is never destroyed.
-    package var keyID: UInt64
-
-    package init(userID: UserID, mediaID: String, keyID: UInt64) {
-        (self.userID, self.mediaID, self.keyID) = (userID, mediaID, keyID)
-    }
-
-    package static var kind: UInt8 { 241 }
-
-    package func encode(into writer: inout ByteWriter) {
-        writer.string(userID)
-        writer.string(mediaID)
-        writer.varint(keyID)
-    }
-
-    package init(from reader: inout ByteReader) throws(DecodeError) {
-        userID = try reader.string()
-        mediaID = try reader.string()
-        keyID = try reader.varint()
-    }
-
+extension RetainHeldFile {
     package var scopes: [ByteString] { [AwaitMedia.scope(of: userID)] }
     package var isAllowedOnLowDisk: Bool { true }
     package static var isUrgent: Bool { true }
@@ -59,33 +32,9 @@ package struct RetainHeldFile: CommandPayload {
     }
 }
 
-/// A fact that replaces the encrypted details of a file, quarantines the file and marks it for
-/// removal after the legal holds are lifted.
-package struct HeldFileRetained: FactPayload {
-    package static var kind: UInt8 { 241 }
+extension HeldFileRetained {
     /// The uploader's key stays destroyed, so the restored details would be unreadable.
     package var restoreRule: RestoreRule { .media(.keepDeferredPurge) }
-    package var encryptedItems: [[UInt8]] { [sealed] }
-    package var userID: UserID
-    package var mediaID: String
-    /// The new `StoredMedia.sealed`.
-    package var sealed: [UInt8]
-
-    package init(userID: UserID, mediaID: String, sealed: [UInt8]) {
-        (self.userID, self.mediaID, self.sealed) = (userID, mediaID, sealed)
-    }
-
-    package func encode(into writer: inout ByteWriter) {
-        writer.string(userID)
-        writer.string(mediaID)
-        writer.blob(sealed)
-    }
-
-    package init(from reader: inout ByteReader) throws(DecodeError) {
-        userID = try reader.string()
-        mediaID = try reader.string()
-        sealed = Array(try reader.blob())
-    }
 
     package func apply(into rows: inout Projector, at position: FactPosition) throws {
         guard var row = try rows[rows.keys.media(mediaID)], row.userID == userID,

@@ -1,29 +1,7 @@
 package import MatrixModel
 package import Primitives
-import Projections
 
-/// A command that places a legal hold on a room, or lifts it.
-package struct SetLegalHold: CommandPayload {
-    package var roomID: RoomID
-    package var isHeld: Bool
-
-    package init(roomID: RoomID, isHeld: Bool) {
-        self.roomID = roomID
-        self.isHeld = isHeld
-    }
-
-    package static var kind: UInt8 { 238 }
-
-    package func encode(into writer: inout ByteWriter) {
-        writer.string(roomID)
-        writer.bool(isHeld)
-    }
-
-    package init(from reader: inout ByteReader) throws(DecodeError) {
-        roomID = try reader.string()
-        isHeld = try reader.bool()
-    }
-
+extension SetLegalHold {
     /// Returns the scope of every command that reads whether a room is held.
     package static func scope(of roomID: RoomID) -> ByteString { "hold \(roomID)" }
 

@@ -1,9 +1,7 @@
 package import Primitives
 package import Projections
 
-/// The configuration and the progress of the media store, which keeps uploaded files outside the
-/// nodes. See `Specs/Formats/MediaStore.md`.
-package struct MediaStoreRow: Row {
+extension MediaStoreRow {
     /// The direction in which files move.
     package enum Phase: UInt8, Sendable {
         /// Files move to the store, and nodes evict their copies.
@@ -26,27 +24,6 @@ package struct MediaStoreRow: Row {
             self.offloaded = offloaded
             self.purged = purged
         }
-    }
-
-    /// A random number that is part of every object's name.
-    package var id: UInt64
-    /// The cluster timeline that owns the store. Other timelines ignore the row.
-    package var timeline: UInt64
-    /// A random number that every change by an administrator replaces.
-    package var revision: UInt64 = 0
-    package var target: String
-    /// The connection settings, encrypted like `BackupPlan.access`.
-    package var access: [UInt8] = []
-    /// The size limit of each node's cache.
-    package var cacheBytes: UInt64
-    package var phase = Phase.active
-    package var cursors: [PartitionID: Cursor] = [:]
-
-    package init(id: UInt64, timeline: UInt64, target: String, cacheBytes: UInt64) {
-        self.id = id
-        self.timeline = timeline
-        self.target = target
-        self.cacheBytes = cacheBytes
     }
 
     /// Returns a partition's cursor, which is at the beginning if it belongs to another history.

@@ -1,36 +1,7 @@
-package import MatrixModel
 package import Primitives
 
-/// A command that permanently removes files of one user from all nodes and backups.
-package struct RemoveMedia: CommandPayload {
+extension RemoveMedia {
     package static let countMax = 500
-
-    package var userID: UserID
-    package var mediaIDs: [String]
-    /// The partition's applied index before the legal holds were read, or nil to ignore holds. See
-    /// `FenceDeletions`.
-    package var checkedAt: LogIndex?
-
-    package init(userID: UserID, mediaIDs: [String], checkedAt: LogIndex? = nil) {
-        self.userID = userID
-        self.mediaIDs = mediaIDs
-        self.checkedAt = checkedAt
-    }
-
-    package static var kind: UInt8 { 112 }
-
-    package func encode(into writer: inout ByteWriter) {
-        writer.string(userID)
-        writer.strings(mediaIDs)
-        writer.bool(checkedAt != nil)
-        if let checkedAt { writer.varint(checkedAt.raw) }
-    }
-
-    package init(from reader: inout ByteReader) throws(DecodeError) {
-        userID = try reader.string()
-        mediaIDs = try reader.strings(limit: Self.countMax)
-        checkedAt = try reader.bool() ? LogIndex(try reader.varint()) : nil
-    }
 
     package var scopes: [ByteString] { [AwaitMedia.scope(of: userID)] }
     package var isAllowedOnLowDisk: Bool { true }
@@ -47,27 +18,7 @@ package struct RemoveMedia: CommandPayload {
     }
 }
 
-/// A command that quarantines a file or releases it from quarantine.
-package struct QuarantineMedia: CommandPayload {
-    package var mediaID: String
-    package var isQuarantined: Bool
-    package init(mediaID: String, isQuarantined: Bool) {
-        self.mediaID = mediaID
-        self.isQuarantined = isQuarantined
-    }
-
-    package static var kind: UInt8 { 113 }
-
-    package func encode(into writer: inout ByteWriter) {
-        writer.string(mediaID)
-        writer.bool(isQuarantined)
-    }
-
-    package init(from reader: inout ByteReader) throws(DecodeError) {
-        mediaID = try reader.string()
-        isQuarantined = try reader.bool()
-    }
-
+extension QuarantineMedia {
     package var scopes: [ByteString] { ["media \(mediaID)"] }
     package var isAllowedOnLowDisk: Bool { true }
 

@@ -1,53 +1,7 @@
-package import Encryption
 package import MatrixModel
 package import Primitives
 
-/// A command that records an uploaded file once its ciphertext is durable on a majority of nodes.
-package struct StoreMedia: UserCommand {
-    package var userID: UserID
-    package var mediaID: String
-    /// Whether the ID was reserved earlier. Only its owner may use a reserved ID, once and before
-    /// it expires.
-    package var isAwaited: Bool
-    package var blob: Digest
-    package var size: UInt64
-    package var details: MediaDetails
-    package init(
-        userID: UserID,
-        mediaID: String,
-        isAwaited: Bool,
-        blob: Digest,
-        size: UInt64,
-        details: MediaDetails
-    ) {
-        self.userID = userID
-        self.mediaID = mediaID
-        self.isAwaited = isAwaited
-        self.blob = blob
-        self.size = size
-        self.details = details
-    }
-
-    package static var kind: UInt8 { 111 }
-
-    package func encode(into writer: inout ByteWriter) {
-        writer.string(userID)
-        writer.string(mediaID)
-        writer.bool(isAwaited)
-        writer.raw(blob.bytes)
-        writer.varint(size)
-        details.encode(into: &writer)
-    }
-
-    package init(from reader: inout ByteReader) throws(DecodeError) {
-        userID = try reader.string()
-        mediaID = try reader.string()
-        isAwaited = try reader.bool()
-        blob = Digest(try reader.raw(Digest.count))
-        size = try reader.varint()
-        details = try MediaDetails(from: &reader)
-    }
-
+extension StoreMedia {
     package var scopes: [ByteString] { [AwaitMedia.scope(of: userID)] }
 
     package func decide(

@@ -1,27 +1,7 @@
-package import MatrixModel
+import MatrixModel
 package import Primitives
 
-/// A command that hides a room that the user has left or was banned from.
-package struct ForgetRoom: UserCommand {
-    package var userID: UserID
-    package var roomID: RoomID
-    package init(userID: UserID, roomID: RoomID) {
-        self.userID = userID
-        self.roomID = roomID
-    }
-
-    package static var kind: UInt8 { 31 }
-
-    package func encode(into writer: inout ByteWriter) {
-        writer.string(userID)
-        writer.string(roomID)
-    }
-
-    package init(from reader: inout ByteReader) throws(DecodeError) {
-        userID = try reader.string()
-        roomID = try reader.string()
-    }
-
+extension ForgetRoom {
     package var scopes: [ByteString] { [ByteString(userID), MembershipRow.scope(of: userID)] }
     package var isAllowedOnLowDisk: Bool { true }
 

@@ -1,33 +1,9 @@
-package import MatrixModel
 import MatrixRules
 package import Primitives
 
-/// A message that asks a room to make a deactivated user leave.
-package struct LeaveRequested: PartitionMessage {
-    package static var kind: UInt8 { 65 }
+extension LeaveRequested {
     package var restoreRule: RestoreRule { .undo }
     package var recoveryRule: RecoveryRule { .reconciled }
-    package var userID: UserID
-    package var roomID: RoomID
-    package var userKeyID: UInt64
-
-    package init(userID: UserID, roomID: RoomID, userKeyID: UInt64) {
-        self.userID = userID
-        self.roomID = roomID
-        self.userKeyID = userKeyID
-    }
-
-    package func encode(into writer: inout ByteWriter) {
-        writer.string(userID)
-        writer.string(roomID)
-        writer.varint(userKeyID)
-    }
-
-    package init(from reader: inout ByteReader) throws(DecodeError) {
-        userID = try reader.string()
-        roomID = try reader.string()
-        userKeyID = try reader.varint()
-    }
 
     package func apply(
         into rows: inout Projector,

@@ -1,71 +1,9 @@
-package import MatrixModel
 package import Primitives
 import Projections
 
-/// A message from a room to a member's account that reports a new membership.
-package struct MembershipChanged: PartitionMessage {
-    package static var kind: UInt8 { 39 }
+extension MembershipChanged {
     package var restoreRule: RestoreRule { .followRoom(self) }
     package var recoveryRule: RecoveryRule { .reconciled }
-    package var userID: UserID
-    package var roomID: RoomID
-    package var membership: String
-    package var eventID: EventID
-    package var sender: UserID
-    package var roomPartition: UInt16
-    package var position: UInt64
-    package var strippedState: [StoredEvent]
-    package var isDirect: Bool
-
-    package init(
-        userID: UserID,
-        roomID: RoomID,
-        membership: String,
-        eventID: EventID,
-        sender: UserID,
-        roomPartition: UInt16,
-        position: UInt64,
-        strippedState: [StoredEvent],
-        isDirect: Bool
-    ) {
-        self.userID = userID
-        self.roomID = roomID
-        self.membership = membership
-        self.eventID = eventID
-        self.sender = sender
-        self.roomPartition = roomPartition
-        self.position = position
-        self.strippedState = strippedState
-        self.isDirect = isDirect
-    }
-
-    package func encode(into writer: inout ByteWriter) {
-        writer.string(userID)
-        writer.string(roomID)
-        writer.string(membership)
-        writer.string(eventID)
-        writer.string(sender)
-        writer.u16(roomPartition)
-        writer.u64(position)
-        writer.varint(strippedState.count)
-        for each in strippedState { each.encode(into: &writer) }
-        writer.bool(isDirect)
-    }
-
-    package init(from reader: inout ByteReader) throws(DecodeError) {
-        userID = try reader.string()
-        roomID = try reader.string()
-        membership = try reader.string()
-        eventID = try reader.string()
-        sender = try reader.string()
-        roomPartition = try reader.u16()
-        position = try reader.u64()
-        strippedState = []
-        for _ in 0..<(try reader.count(limit: EntryBody.factsMax)) {
-            strippedState.append(try StoredEvent(from: &reader))
-        }
-        isDirect = try reader.bool()
-    }
 
     package func apply(
         into rows: inout Projector,

@@ -1,27 +1,5 @@
-package import MatrixModel
-package import Primitives
-
-/// A fact that records that a user forgot a room that they are no longer in.
-package struct RoomForgotten: FactPayload {
-    package static var kind: UInt8 { 40 }
+extension RoomForgotten {
     package var restoreRule: RestoreRule { .undo }
-    package var userID: UserID
-    package var roomID: RoomID
-
-    package init(userID: UserID, roomID: RoomID) {
-        self.userID = userID
-        self.roomID = roomID
-    }
-
-    package func encode(into writer: inout ByteWriter) {
-        writer.string(userID)
-        writer.string(roomID)
-    }
-
-    package init(from reader: inout ByteReader) throws(DecodeError) {
-        userID = try reader.string()
-        roomID = try reader.string()
-    }
 
     package func apply(
         into rows: inout Projector,

@@ -1,49 +1,10 @@
-package import MatrixModel
-import MatrixRules
+import MatrixModel
 package import Primitives
 import Projections
 
-/// A message from a room to the accounts that it has invited, or that have knocked on it. It
-/// redacts their copies of a state event.
-package struct StrippedStateRedacted: PartitionMessage {
-    package static var kind: UInt8 { 234 }
+extension StrippedStateRedacted {
     package var restoreRule: RestoreRule { .undo }
     package var recoveryRule: RecoveryRule { .reconciled }
-    package var roomID: RoomID
-    package var roomVersion: RoomVersion
-    package var eventID: EventID
-    package var redactionID: EventID
-    package var userIDs: [UserID]
-
-    package init(
-        roomID: RoomID,
-        roomVersion: RoomVersion,
-        eventID: EventID,
-        redactionID: EventID,
-        userIDs: [UserID]
-    ) {
-        self.roomID = roomID
-        self.roomVersion = roomVersion
-        self.eventID = eventID
-        self.redactionID = redactionID
-        self.userIDs = userIDs
-    }
-
-    package func encode(into writer: inout ByteWriter) {
-        writer.string(roomID)
-        writer.string(roomVersion.rawValue)
-        writer.string(eventID)
-        writer.string(redactionID)
-        writer.strings(userIDs)
-    }
-
-    package init(from reader: inout ByteReader) throws(DecodeError) {
-        roomID = try reader.string()
-        roomVersion = try reader.roomVersion()
-        eventID = try reader.string()
-        redactionID = try reader.string()
-        userIDs = try reader.strings(limit: EntryBody.factsMax)
-    }
 
     package func apply(into rows: inout Projector, at place: FactPosition) throws {
         for user in userIDs {

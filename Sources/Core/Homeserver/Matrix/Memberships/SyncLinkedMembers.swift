@@ -1,57 +1,11 @@
-package import MatrixModel
+import MatrixModel
 import MatrixRules
 package import Primitives
 import Projections
 
-/// A command that changes the memberships, power levels and records of linked members atomically.
-package struct SyncLinkedMembers: CommandPayload {
+extension SyncLinkedMembers {
     /// The maximum number of steps. One command delays the other writes of a node only briefly.
     package static let stepsMax = 32
-
-    /// The intended state of one user.
-    package struct Step: Hashable, Sendable {
-        package var member: Member
-        /// The new record, or nil to take back what groups have given the user.
-        package var row: LinkedMemberRow?
-
-        package init(member: Member, row: LinkedMemberRow?) {
-            self.member = member
-            self.row = row
-        }
-    }
-
-    package var roomID: RoomID
-    /// The revision on which the steps are based. The command increases it by one, so that a
-    /// former leader's plan cannot undo a newer change.
-    package var revision: UInt64
-    package var steps: [Step]
-
-    package init(roomID: RoomID, revision: UInt64, steps: [Step]) {
-        (self.roomID, self.revision, self.steps) = (roomID, revision, steps)
-    }
-
-    package static var kind: UInt8 { 102 }
-
-    package func encode(into writer: inout ByteWriter) {
-        writer.string(roomID)
-        writer.varint(revision)
-        writer.varint(steps.count)
-        for step in steps {
-            step.member.encode(into: &writer)
-            writer.bool(step.row != nil)
-            step.row?.encode(into: &writer)
-        }
-    }
-
-    package init(from reader: inout ByteReader) throws(DecodeError) {
-        roomID = try reader.string()
-        revision = try reader.varint()
-        steps = try reader.list(limit: Self.stepsMax) { reader throws(DecodeError) in
-            let member = try Member(from: &reader)
-            let row = try reader.bool() ? try LinkedMemberRow(from: &reader) : nil
-            return Step(member: member, row: row)
-        }
-    }
 
     package var scopes: [ByteString] { [LinkedMemberRow.scope(of: roomID)] }
     package var isAllowedOnLowDisk: Bool { steps.allSatisfy { $0.row == nil } }

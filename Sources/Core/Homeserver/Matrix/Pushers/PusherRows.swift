@@ -29,29 +29,8 @@ package struct PusherID: Hashable, Sendable, Comparable {
     }
 }
 
-/// A stored pusher with its encrypted configuration.
-package struct PusherRow: Row {
-    /// The device that set the pusher. The pusher is inactive once this device is logged out.
-    package var deviceID: DeviceID
-    package var setAt: WallTime
-    /// The client's configuration of the pusher, as an encrypted JSON object.
-    package var sealed: [UInt8]
-    package init(deviceID: DeviceID, setAt: WallTime, sealed: [UInt8]) {
-        self.deviceID = deviceID
-        self.setAt = setAt
-        self.sealed = sealed
-    }
+extension PusherRow {
     package var sizeHint: Int { 64 + sealed.count }
-    package func encode(into writer: inout ByteWriter) {
-        writer.string(deviceID)
-        writer.varint(setAt)
-        writer.blob(sealed)
-    }
-    package init(from reader: inout ByteReader) throws(DecodeError) {
-        deviceID = try reader.string()
-        setAt = try reader.wallTime()
-        sealed = Array(try reader.blob())
-    }
 }
 
 extension StateKeys {

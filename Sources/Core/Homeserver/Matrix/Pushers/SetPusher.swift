@@ -1,40 +1,11 @@
 import Encryption
-package import MatrixModel
+import MatrixModel
 package import Primitives
 import Projections
 
-/// A command that creates, updates or removes a pusher.
-package struct SetPusher: UserCommand {
+extension SetPusher {
     /// The maximum number of pushers for one user. A further pusher replaces the oldest.
     package static let perUserMax = 32
-
-    package var userID: UserID
-    package var deviceID: DeviceID
-    package var id: PusherID
-    /// The configuration as a JSON object, or empty to remove the pusher.
-    package var content: [UInt8]
-    package init(userID: UserID, deviceID: DeviceID, id: PusherID, content: [UInt8]) {
-        self.userID = userID
-        self.deviceID = deviceID
-        self.id = id
-        self.content = content
-    }
-
-    package static var kind: UInt8 { 44 }
-
-    package func encode(into writer: inout ByteWriter) {
-        writer.string(userID)
-        writer.string(deviceID)
-        id.encode(into: &writer)
-        writer.blob(content)
-    }
-
-    package init(from reader: inout ByteReader) throws(DecodeError) {
-        userID = try reader.string()
-        deviceID = try reader.string()
-        id = try PusherID(from: &reader)
-        content = Array(try reader.blob())
-    }
 
     static func scope(of user: UserID) -> ByteString { "pushers\u{0}\(user)" }
     package var scopes: [ByteString] { [Self.scope(of: userID)] }
@@ -82,20 +53,9 @@ package struct SetPusher: UserCommand {
     }
 }
 
-/// A command that records the position up to which a push gateway has accepted events, so that
-/// delivery resumes from there on any node.
-package struct RecordPushProgress: CommandPayload {
-    package var pushed: EventsPushed
-    package init(_ pushed: EventsPushed) { self.pushed = pushed }
-
-    package static var kind: UInt8 { 45 }
+extension RecordPushProgress {
     /// The command is idempotent.
     package static var storesResult: Bool { false }
-
-    package func encode(into writer: inout ByteWriter) { pushed.encode(into: &writer) }
-    package init(from reader: inout ByteReader) throws(DecodeError) {
-        pushed = try EventsPushed(from: &reader)
-    }
 
     /// No scope is needed: only one node pushes at a time, so the position only advances, whatever
     /// is in flight.

@@ -2,24 +2,6 @@ package import MatrixModel
 package import Primitives
 package import Projections
 
-/// A user's receipt in a room, with the log index that set it.
-package struct ReceiptRow: Row {
-    package var index: LogIndex
-    package var receipt: Receipt
-    package init(index: LogIndex, receipt: Receipt) {
-        self.index = index
-        self.receipt = receipt
-    }
-    package func encode(into writer: inout ByteWriter) {
-        writer.u64(index.raw)
-        receipt.encode(into: &writer)
-    }
-    package init(from reader: inout ByteReader) throws(DecodeError) {
-        index = LogIndex(try reader.u64())
-        receipt = try Receipt(from: &reader)
-    }
-}
-
 extension StateKeys {
     package func receipt(
         _ room: UInt64,

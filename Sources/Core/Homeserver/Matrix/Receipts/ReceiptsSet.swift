@@ -1,33 +1,10 @@
 import KeyValue
-package import MatrixModel
-package import Primitives
+import MatrixModel
+import Primitives
 import Projections
 
-/// A fact that sets read receipts in one room.
-package struct ReceiptsSet: FactPayload {
-    package static var kind: UInt8 { 20 }
+extension ReceiptsSet {
     package var restoreRule: RestoreRule { .undo }
-    package var roomID: RoomID
-    package var receipts: [Receipt]
-
-    package init(roomID: RoomID, receipts: [Receipt]) {
-        self.roomID = roomID
-        self.receipts = receipts
-    }
-
-    package func encode(into writer: inout ByteWriter) {
-        writer.string(roomID)
-        writer.varint(receipts.count)
-        for each in receipts { each.encode(into: &writer) }
-    }
-
-    package init(from reader: inout ByteReader) throws(DecodeError) {
-        roomID = try reader.string()
-        receipts = []
-        for _ in 0..<(try reader.count(limit: EntryBody.factsMax)) {
-            receipts.append(try Receipt(from: &reader))
-        }
-    }
 
     package func apply(
         into rows: inout Projector,
@@ -137,52 +114,7 @@ extension Projector {
     }
 }
 
-/// A read receipt, which states that a user has read up to an event.
-package struct Receipt: Sendable, Hashable {
+extension Receipt {
     /// The maximum number of threaded receipts for each user, room and receipt type.
     package static let threadsMax = 1_000
-
-    package var userID: UserID
-    /// `m.read` or `m.read.private`.
-    package var type: ByteString
-    /// `main`, a thread root, or empty for unthreaded.
-    package var thread: ByteString
-    package var eventID: EventID
-    /// `StreamPosition.raw` of the event.
-    package var position: UInt64
-    package var timestamp: WallTime
-
-    package init(
-        userID: UserID,
-        type: ByteString,
-        thread: ByteString,
-        eventID: EventID,
-        position: UInt64,
-        timestamp: WallTime
-    ) {
-        self.userID = userID
-        self.type = type
-        self.thread = thread
-        self.eventID = eventID
-        self.position = position
-        self.timestamp = timestamp
-    }
-
-    package func encode(into writer: inout ByteWriter) {
-        writer.string(userID)
-        writer.string(type)
-        writer.string(thread)
-        writer.string(eventID)
-        writer.u64(position)
-        writer.varint(timestamp)
-    }
-
-    package init(from reader: inout ByteReader) throws(DecodeError) {
-        userID = try reader.string()
-        type = try reader.string()
-        thread = try reader.string()
-        eventID = try reader.string()
-        position = try reader.u64()
-        timestamp = try reader.wallTime()
-    }
 }

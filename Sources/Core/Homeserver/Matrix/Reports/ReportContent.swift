@@ -1,60 +1,16 @@
 import Encryption
-package import MatrixModel
+import MatrixModel
 import MatrixRules
 package import Primitives
 import Projections
 
-/// A command that reports a room, an event or a user to the administrators. A second report of the
-/// same subject by the same user replaces the first.
-package struct ReportContent: UserCommand {
+extension ReportContent {
     /// The maximum number of open reports about one room or user. Each needs manual review, so more
     /// would not be useful.
     package static let perRoomMax = 500
     /// The maximum number of those reports from one user, so that a single user cannot fill the
     /// list.
     package static let perUserMax = 20
-
-    /// The ID of the reported room or user. A report about a user is stored in that account's
-    /// partition.
-    package var roomID: ByteString
-    /// The reported event, or nil if the report is about the whole room or user.
-    package var eventID: EventID?
-    package var userID: UserID
-    /// The ID of the key that encrypts the reason, so that erasing the reporter also erases the
-    /// reason.
-    package var userKeyID: UInt64
-    package var reason: String
-    package init(
-        roomID: ByteString,
-        eventID: EventID?,
-        userID: UserID,
-        userKeyID: UInt64,
-        reason: String
-    ) {
-        self.roomID = roomID
-        self.eventID = eventID
-        self.userID = userID
-        self.userKeyID = userKeyID
-        self.reason = reason
-    }
-
-    package static var kind: UInt8 { 4 }
-
-    package func encode(into writer: inout ByteWriter) {
-        writer.string(roomID)
-        writer.stringOrEmpty(eventID)
-        writer.string(userID)
-        writer.varint(userKeyID)
-        writer.string(reason)
-    }
-
-    package init(from reader: inout ByteReader) throws(DecodeError) {
-        roomID = try reader.string()
-        eventID = try reader.stringOrNil()
-        userID = try reader.string()
-        userKeyID = try reader.varint()
-        reason = try reader.string()
-    }
 
     /// The scope is needed because the state store does not include reports that are in flight.
     package var scopes: [ByteString] { ["reports of \(roomID)"] }

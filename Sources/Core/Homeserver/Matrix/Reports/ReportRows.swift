@@ -3,29 +3,6 @@ package import MatrixModel
 package import Primitives
 package import Projections
 
-/// An open report. The row's key identifies the reporter and the subject.
-package struct ReportRow: Row {
-    /// The log index that stored the report, which identifies it within its partition.
-    package var index: LogIndex
-    package var reportedAt: WallTime
-    package var sealedReason: [UInt8]
-    package init(index: LogIndex, reportedAt: WallTime, sealedReason: [UInt8]) {
-        self.index = index
-        self.reportedAt = reportedAt
-        self.sealedReason = sealedReason
-    }
-    package func encode(into writer: inout ByteWriter) {
-        writer.u64(index.raw)
-        writer.varint(reportedAt)
-        writer.blob(sealedReason)
-    }
-    package init(from reader: inout ByteReader) throws(DecodeError) {
-        index = LogIndex(try reader.u64())
-        reportedAt = try reader.wallTime()
-        sealedReason = Array(try reader.blob())
-    }
-}
-
 extension StateKeys {
     func report(_ room: ByteString, _ event: EventID?, _ user: UserID) -> RowKey<ReportRow> {
         RowKey(key(.report).text(room).text(event?.raw ?? "").last(user))

@@ -2,95 +2,9 @@ package import MatrixModel
 import MatrixRules
 package import Primitives
 
-/// A command with which the server's own account changes a room, regardless of power levels.
-package struct AdministerRoom: CommandPayload {
+extension AdministerRoom {
     /// The maximum number of users in one command.
     package static let usersMax = 100
-
-    /// A change to a room. Each change is atomic and can be repeated.
-    package enum Change: Hashable, Sendable {
-        case add([Member])
-        /// Removes members and their power levels.
-        case remove([UserID])
-        /// Adds a member and grants a power level that permits every action.
-        case appoint(Member)
-        case redact(EventID)
-        /// Removes an alias from `m.room.canonical_alias`.
-        case withdraw(RoomAlias)
-        case setArchived(Bool)
-        /// Lists a room in this space.
-        case addChild(RoomID)
-        /// Repeats a state event if it is still current, so that it outlasts its sender's erasure.
-        case resend(EventID)
-        /// Replaces the avatar event, if it is still current, with one for a copy of its file.
-        case replaceAvatar(EventID, url: String)
-    }
-
-    package var roomID: RoomID
-    package var change: Change
-
-    package init(_ change: Change, in roomID: RoomID) {
-        self.roomID = roomID
-        self.change = change
-    }
-
-    package static var kind: UInt8 { 82 }
-
-    package func encode(into writer: inout ByteWriter) {
-        writer.string(roomID)
-        switch change {
-        case .add(let members):
-            writer.u8(1)
-            writer.varint(members.count)
-            for member in members { member.encode(into: &writer) }
-        case .remove(let users):
-            writer.u8(2)
-            writer.strings(users)
-        case .appoint(let member):
-            writer.u8(3)
-            member.encode(into: &writer)
-        case .redact(let eventID):
-            writer.u8(4)
-            writer.string(eventID)
-        case .withdraw(let alias):
-            writer.u8(5)
-            writer.string(alias)
-        case .setArchived(let isArchived):
-            writer.u8(6)
-            writer.bool(isArchived)
-        case .addChild(let child):
-            writer.u8(7)
-            writer.string(child)
-        case .resend(let eventID):
-            writer.u8(8)
-            writer.string(eventID)
-        case .replaceAvatar(let eventID, let url):
-            writer.u8(9)
-            writer.string(eventID)
-            writer.string(url)
-        }
-    }
-
-    package init(from reader: inout ByteReader) throws(DecodeError) {
-        roomID = try reader.string()
-        switch try reader.u8() {
-        case 1:
-            change = .add(
-                try reader.list(limit: Self.usersMax) { reader throws(DecodeError) in
-                    try Member(from: &reader)
-                }
-            )
-        case 2: change = .remove(try reader.strings(limit: Self.usersMax))
-        case 3: change = .appoint(try Member(from: &reader))
-        case 4: change = .redact(try reader.string())
-        case 5: change = .withdraw(try reader.string())
-        case 6: change = .setArchived(try reader.bool())
-        case 7: change = .addChild(try reader.string())
-        case 8: change = .resend(try reader.string())
-        case 9: change = try .replaceAvatar(reader.string(), url: reader.string())
-        case let number: throw .unknownKind(UInt64(number))
-        }
-    }
 
     /// No scope is needed, because the `RoomHead` includes changes that are in flight.
     package var scopes: [ByteString] { [] }

@@ -1,32 +1,9 @@
-package import MatrixModel
-import MatrixRules
+import MatrixModel
 package import Primitives
 
-/// A command that removes an erased room from the room directory and ends some of its memberships.
-package struct CloseRoom: CommandPayload {
+extension CloseRoom {
     /// The maximum number of members in one command.
     package static let membersMax = 100
-
-    package var roomID: RoomID
-    /// The users who leave the room, decline their invitation or withdraw their knock.
-    package var members: [UserID]
-
-    package init(roomID: RoomID, members: [UserID]) {
-        self.roomID = roomID
-        self.members = members
-    }
-
-    package static var kind: UInt8 { 176 }
-
-    package func encode(into writer: inout ByteWriter) {
-        writer.string(roomID)
-        writer.strings(members)
-    }
-
-    package init(from reader: inout ByteReader) throws(DecodeError) {
-        roomID = try reader.string()
-        members = try reader.strings(limit: Self.membersMax)
-    }
 
     /// No scope is needed, because the `RoomHead` includes changes that are in flight.
     package var scopes: [ByteString] { [] }

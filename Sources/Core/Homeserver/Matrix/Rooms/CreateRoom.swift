@@ -1,76 +1,11 @@
-import Encryption
-package import MatrixModel
-import MatrixRules
+import MatrixModel
 package import Primitives
 import Projections
 
-/// A command that creates a room with all its initial events atomically, in one log entry.
-///
-/// That entry alone determines whether the room exists, and its outbox messages confirm the alias
-/// and update the members' accounts. The gateway reserves the alias first, because no response
-/// could describe a room that exists although its alias was taken. A reservation expires without
-/// cleanup. If another room takes the alias before a late confirmation, the new room has no alias.
-package struct CreateRoom: CommandPayload {
+extension CreateRoom {
     /// The number of salts to try, per partition, for a room ID that maps to this partition. One in
     /// `map.count` attempts succeeds.
     private static let saltTriesPerPartition = 40
-
-    package var creator: Member
-    package var version: RoomVersion
-    /// The room ID, which the gateway generates so that it maps to this partition. Nil for room
-    /// versions that derive the ID from the create event, for which the leader searches for a
-    /// suitable ID.
-    package var roomID: RoomID?
-    /// The initial events in order: the create event, the creator's join, the power levels, other
-    /// state and the invitations.
-    package var events: [EventIntent]
-    package var isPublic: Bool
-    /// An alias that is already reserved. It is confirmed through the outbox once the room exists.
-    package var alias: RoomAlias?
-    package var isDirect: Bool
-
-    package init(
-        creator: Member,
-        version: RoomVersion,
-        roomID: RoomID?,
-        events: [EventIntent],
-        isPublic: Bool,
-        alias: RoomAlias?,
-        isDirect: Bool
-    ) {
-        self.creator = creator
-        self.version = version
-        self.roomID = roomID
-        self.events = events
-        self.isPublic = isPublic
-        self.alias = alias
-        self.isDirect = isDirect
-    }
-
-    package static var kind: UInt8 { 1 }
-
-    package func encode(into writer: inout ByteWriter) {
-        creator.encode(into: &writer)
-        writer.string(version.rawValue)
-        writer.optional(roomID)
-        writer.varint(events.count)
-        for each in events { each.encode(into: &writer) }
-        writer.bool(isPublic)
-        writer.optional(alias)
-        writer.bool(isDirect)
-    }
-
-    package init(from reader: inout ByteReader) throws(DecodeError) {
-        creator = try Member(from: &reader)
-        version = try reader.roomVersion()
-        roomID = try reader.optionalString()
-        events = try reader.list(limit: Command.itemsMax) { reader throws(DecodeError) in
-            try EventIntent(from: &reader)
-        }
-        isPublic = try reader.bool()
-        alias = try reader.optionalString()
-        isDirect = try reader.bool()
-    }
 
     /// No scope is needed, because the room is new and key allocation is tracked in memory.
     package var scopes: [ByteString] { [] }

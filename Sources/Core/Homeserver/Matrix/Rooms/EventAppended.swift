@@ -1,28 +1,9 @@
-package import MatrixModel
-package import Primitives
+import MatrixModel
+import Primitives
 import Projections
 
-/// A fact that appends an event to a room's timeline.
-package struct EventAppended: FactPayload {
-    package static var kind: UInt8 { 2 }
+extension EventAppended {
     package var restoreRule: RestoreRule { .keepModeration(self) }
-    package var roomID: RoomID
-    package var event: StoredEvent
-
-    package init(roomID: RoomID, event: StoredEvent) {
-        self.roomID = roomID
-        self.event = event
-    }
-
-    package func encode(into writer: inout ByteWriter) {
-        writer.string(roomID)
-        event.encode(into: &writer)
-    }
-
-    package init(from reader: inout ByteReader) throws(DecodeError) {
-        roomID = try reader.string()
-        event = try StoredEvent(from: &reader)
-    }
 
     package func apply(
         into rows: inout Projector,

@@ -1,24 +1,7 @@
 import MatrixModel
 import Primitives
 
-/// Counters for the size of a room's current state.
-///
-/// They are updated with each event, in the state store and on the leader for in-flight events, so
-/// that neither has to read the member list.
-package struct RoomCounts: Hashable, Sendable {
-    package private(set) var joined: UInt32
-    package private(set) var invited: UInt32
-    /// The number of users who have a member event. `addedByOthers` counts those whose first member
-    /// event was sent by another user.
-    package private(set) var members: UInt32
-    package private(set) var addedByOthers: UInt32
-    /// The stored size of the member events, in bytes.
-    package private(set) var memberBytes: UInt64
-    /// The number of other state events that have content. A state key that is set to `{}` is not
-    /// counted.
-    package private(set) var entries: UInt32
-    package private(set) var bytes: UInt64
-
+extension RoomCounts {
     /// The limits on non-member state, all of which is sent to every user who joins.
     package static let entriesMax: UInt32 = 5_000
     package static let bytesMax: UInt64 = 8 << 20
@@ -30,24 +13,6 @@ package struct RoomCounts: Hashable, Sendable {
     /// The maximum total size of member events, plus 1 KiB for each one, which is more than a
     /// display name, an avatar URL and a reason need.
     private static let memberBytesMax: UInt64 = 32 << 20
-
-    package init(
-        joined: UInt32 = 0,
-        invited: UInt32 = 0,
-        members: UInt32 = 0,
-        addedByOthers: UInt32 = 0,
-        memberBytes: UInt64 = 0,
-        entries: UInt32 = 0,
-        bytes: UInt64 = 0
-    ) {
-        self.joined = joined
-        self.invited = invited
-        self.members = members
-        self.addedByOthers = addedByOthers
-        self.memberBytes = memberBytes
-        self.entries = entries
-        self.bytes = bytes
-    }
 
     /// Updates the counters when `after` replaces `before` under the same state key.
     mutating func replace(_ before: StoredEvent?, by after: StoredEvent) {
@@ -116,26 +81,6 @@ package struct RoomCounts: Hashable, Sendable {
             )
         }
         return nil
-    }
-
-    func encode(into writer: inout ByteWriter) {
-        writer.u32(joined)
-        writer.u32(invited)
-        writer.varint(UInt64(members))
-        writer.varint(UInt64(addedByOthers))
-        writer.varint(memberBytes)
-        writer.varint(UInt64(entries))
-        writer.varint(bytes)
-    }
-
-    init(from reader: inout ByteReader) throws(DecodeError) {
-        joined = try reader.u32()
-        invited = try reader.u32()
-        members = UInt32(clamping: try reader.varint())
-        addedByOthers = UInt32(clamping: try reader.varint())
-        memberBytes = try reader.varint()
-        entries = UInt32(clamping: try reader.varint())
-        bytes = try reader.varint()
     }
 }
 

@@ -1,76 +1,8 @@
-package import MatrixModel
-package import MatrixRules
+import MatrixModel
+import MatrixRules
 package import Primitives
 
-/// A command that sends one event to a room: a message, a state event, a redaction or a membership
-/// change.
-package struct SendEvent: CommandPayload {
-    package var roomID: RoomID
-    package var sender: UserID
-    package var senderKeyID: UInt64
-    package var deviceID: DeviceID?
-    package var transactionID: ByteString?
-    package var draft: EventIntent
-    /// Whether the result is the room ID (as for a join or leave) instead of the event ID.
-    package var returnsRoomID: Bool
-    /// Whether the event is an invitation to a direct chat.
-    package var isDirect: Bool
-    /// For member events, the memberships of which the target must currently have one. Empty means
-    /// no restriction.
-    package var requiredMemberships: [Membership]
-
-    package init(
-        roomID: RoomID,
-        sender: UserID,
-        senderKeyID: UInt64,
-        deviceID: DeviceID? = nil,
-        transactionID: ByteString? = nil,
-        draft: EventIntent,
-        returnsRoomID: Bool = false,
-        isDirect: Bool = false,
-        requiredMemberships: [Membership] = []
-    ) {
-        self.roomID = roomID
-        self.sender = sender
-        self.senderKeyID = senderKeyID
-        self.deviceID = deviceID
-        self.transactionID = transactionID
-        self.draft = draft
-        self.returnsRoomID = returnsRoomID
-        self.isDirect = isDirect
-        self.requiredMemberships = requiredMemberships
-    }
-
-    package static var kind: UInt8 { 2 }
-
-    package func encode(into writer: inout ByteWriter) {
-        writer.string(roomID)
-        writer.string(sender)
-        writer.varint(senderKeyID)
-        writer.optional(deviceID)
-        writer.optional(transactionID)
-        draft.encode(into: &writer)
-        writer.bool(returnsRoomID)
-        writer.bool(isDirect)
-        writer.varint(requiredMemberships.count)
-        for each in requiredMemberships { writer.u8(each.rawValue) }
-    }
-
-    package init(from reader: inout ByteReader) throws(DecodeError) {
-        roomID = try reader.string()
-        sender = try reader.string()
-        senderKeyID = try reader.varint()
-        deviceID = try reader.optionalString()
-        transactionID = try reader.optionalString()
-        draft = try EventIntent(from: &reader)
-        returnsRoomID = try reader.bool()
-        isDirect = try reader.bool()
-        requiredMemberships = try reader.list(limit: Command.itemsMax) {
-            reader throws(DecodeError) in
-            try reader.membership()
-        }
-    }
-
+extension SendEvent {
     /// No scope is needed, because the `RoomHead` includes changes that are in flight.
     package var scopes: [ByteString] { [] }
     package var isAllowedOnLowDisk: Bool { draft.redacts != nil }

@@ -1,17 +1,6 @@
 package import MatrixModel
 package import Primitives
 
-/// A reference from one event to another (`m.relates_to`). The leader extracts it, so that applying
-/// an event does not require its content.
-package struct Relation: Hashable, Sendable {
-    package var kind: ByteString
-    package var eventID: EventID
-    package init(kind: ByteString, eventID: EventID) {
-        self.kind = kind
-        self.eventID = eventID
-    }
-}
-
 /// An event as stored in the log: an unencrypted envelope, and content in up to three parts (see
 /// `ContentParts`).
 ///

@@ -1,64 +1,9 @@
-package import MatrixModel
-import MatrixRules
+import MatrixModel
 package import Primitives
 
-/// A command that replaces a room with a new room in the same partition.
-///
-/// One log entry creates the replacement and appends the tombstone, so neither exists without the
-/// other. State that does not fit into that entry follows in further entries. The last of them
-/// sets the join rules, so nobody can join an incomplete replacement without an invitation.
-package struct UpgradeRoom: CommandPayload {
+extension UpgradeRoom {
     /// The maximum number of events that a gateway puts into one command.
     package static let eventsMax = 500
-
-    /// The part of the upgrade that a command performs.
-    package enum Step: Hashable, Sendable {
-        /// Creates the replacement of the room. The command is rejected unless the room's current
-        /// tombstone is still `tombstone`.
-        case replace(with: CreateRoom, tombstone: EventID?)
-        /// Appends events to the room, which is a replacement, unless it already has join rules.
-        case complete(by: Member, events: [EventIntent])
-    }
-
-    package var roomID: RoomID
-    package var step: Step
-
-    package init(roomID: RoomID, step: Step) {
-        self.roomID = roomID
-        self.step = step
-    }
-
-    package static var kind: UInt8 { 200 }
-
-    package func encode(into writer: inout ByteWriter) {
-        writer.string(roomID)
-        switch step {
-        case .replace(let creation, let tombstone):
-            writer.bool(false)
-            creation.encode(into: &writer)
-            writer.optional(tombstone)
-        case .complete(let sender, let events):
-            writer.bool(true)
-            sender.encode(into: &writer)
-            writer.varint(events.count)
-            for each in events { each.encode(into: &writer) }
-        }
-    }
-
-    package init(from reader: inout ByteReader) throws(DecodeError) {
-        roomID = try reader.string()
-        if try reader.bool() {
-            let sender = try Member(from: &reader)
-            let events = try reader.list(limit: Command.itemsMax) { reader throws(DecodeError) in
-                try EventIntent(from: &reader)
-            }
-            step = .complete(by: sender, events: events)
-        } else {
-            let creation = try CreateRoom(from: &reader)
-            let tombstone: EventID? = try reader.optionalString()
-            step = .replace(with: creation, tombstone: tombstone)
-        }
-    }
 
     private var sender: Member {
         switch step {

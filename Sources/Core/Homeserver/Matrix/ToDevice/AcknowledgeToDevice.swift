@@ -1,32 +1,11 @@
-package import MatrixModel
 package import Primitives
 import Projections
 
-/// A command that removes to-device messages that a device has acknowledged by syncing with a later
-/// token.
-package struct AcknowledgeToDevice: UserCommand {
+extension AcknowledgeToDevice {
     /// The maximum number of messages in one command.
     package static let positionsMax = 500
 
-    package var userID: UserID
-    package var positions: [ToDevicePosition]
-    package init(userID: UserID, positions: [ToDevicePosition]) {
-        self.userID = userID
-        self.positions = positions
-    }
-
-    package static var kind: UInt8 { 37 }
     package static var storesResult: Bool { false }
-
-    package func encode(into writer: inout ByteWriter) {
-        writer.string(userID)
-        writer.toDevicePositions(positions)
-    }
-
-    package init(from reader: inout ByteReader) throws(DecodeError) {
-        userID = try reader.string()
-        positions = try reader.toDevicePositions()
-    }
 
     package var scopes: [ByteString] { [] }
     package var isAllowedOnLowDisk: Bool { true }
@@ -49,27 +28,8 @@ package struct AcknowledgeToDevice: UserCommand {
     }
 }
 
-/// A fact that removes to-device messages that their devices have received.
-package struct ToDeviceAcknowledged: FactPayload {
-    package static var kind: UInt8 { 47 }
+extension ToDeviceAcknowledged {
     package var restoreRule: RestoreRule { .undo }
-    package var userID: UserID
-    package var positions: [ToDevicePosition]
-
-    package init(userID: UserID, positions: [ToDevicePosition]) {
-        self.userID = userID
-        self.positions = positions
-    }
-
-    package func encode(into writer: inout ByteWriter) {
-        writer.string(userID)
-        writer.toDevicePositions(positions)
-    }
-
-    package init(from reader: inout ByteReader) throws(DecodeError) {
-        userID = try reader.string()
-        positions = try reader.toDevicePositions()
-    }
 
     package func apply(
         into rows: inout Projector,

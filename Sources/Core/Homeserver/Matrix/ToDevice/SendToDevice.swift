@@ -2,11 +2,7 @@ import Encryption
 package import MatrixModel
 package import Primitives
 
-/// A command that sends to-device messages to the devices of one user.
-///
-/// A request with several recipients uses one command for each, so that an unreachable recipient
-/// does not block the others.
-package struct SendToDevice: CommandPayload {
+extension SendToDevice {
     /// The maximum number of pending messages for one device. Further messages displace the oldest
     /// messages of the sender that occupies most of the inbox.
     package static let waitingMax: UInt64 = 10_000
@@ -24,50 +20,6 @@ package struct SendToDevice: CommandPayload {
     package static let messagesMax = 1_000
     /// The wildcard that addresses all of the user's devices.
     package static let everyDevice = DeviceID(trusted: "*")
-
-    /// The content for one device, or for all devices.
-    package struct Message: Hashable, Sendable {
-        package var deviceID: DeviceID
-        /// A JSON object.
-        package var content: [UInt8]
-        package init(deviceID: DeviceID, content: [UInt8]) {
-            self.deviceID = deviceID
-            self.content = content
-        }
-    }
-
-    package var sender: UserID
-    package var target: UserID
-    package var type: ByteString
-    package var messages: [Message]
-    package init(sender: UserID, target: UserID, type: ByteString, messages: [Message]) {
-        self.sender = sender
-        self.target = target
-        self.type = type
-        self.messages = messages
-    }
-
-    package static var kind: UInt8 { 36 }
-
-    package func encode(into writer: inout ByteWriter) {
-        writer.string(sender)
-        writer.string(target)
-        writer.string(type)
-        writer.varint(messages.count)
-        for message in messages {
-            writer.string(message.deviceID)
-            writer.blob(message.content)
-        }
-    }
-
-    package init(from reader: inout ByteReader) throws(DecodeError) {
-        sender = try reader.string()
-        target = try reader.string()
-        type = try reader.string()
-        messages = try reader.list(limit: Self.messagesMax) { reader throws(DecodeError) in
-            Message(deviceID: try reader.string(), content: Array(try reader.blob()))
-        }
-    }
 
     package var bytesRecorded: Int {
         messages.reduce(Command.entryOverheadBytes) {

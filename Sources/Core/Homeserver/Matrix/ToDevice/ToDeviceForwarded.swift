@@ -1,23 +1,9 @@
 import Encryption
 package import Primitives
-import Projections
 
-/// A message that carries to-device messages from the sender's partition to the recipient's.
-package struct ToDeviceForwarded: PartitionMessage {
-    package static var kind: UInt8 { 208 }
+extension ToDeviceForwarded {
     package var restoreRule: RestoreRule { .undo }
     package var recoveryRule: RecoveryRule { .lost }
-    /// The messages. Each content is encrypted with the recipient's key, as in an inbox, so an
-    /// erasure of the recipient also covers the sender's log.
-    package var encrypted: SendToDevice
-
-    package init(encrypted: SendToDevice) { self.encrypted = encrypted }
-
-    package func encode(into writer: inout ByteWriter) { encrypted.encode(into: &writer) }
-
-    package init(from reader: inout ByteReader) throws(DecodeError) {
-        encrypted = try SendToDevice(from: &reader)
-    }
 
     /// Returns the sender of an outbox message of this kind without decoding the rest, or nil for
     /// any other kind.

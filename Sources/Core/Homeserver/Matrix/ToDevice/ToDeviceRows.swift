@@ -3,28 +3,8 @@ package import MatrixModel
 package import Primitives
 package import Projections
 
-/// A pending to-device message for one device.
-package struct ToDeviceRow: Row {
-    package var sender: UserID
-    package var type: ByteString
-    /// The content, encrypted with the recipient's key.
-    package var sealed: [UInt8]
-    package init(sender: UserID, type: ByteString, sealed: [UInt8]) {
-        self.sender = sender
-        self.type = type
-        self.sealed = sealed
-    }
+extension ToDeviceRow {
     package var sizeHint: Int { 96 + sealed.count }
-    package func encode(into writer: inout ByteWriter) {
-        writer.string(sender)
-        writer.string(type)
-        writer.blob(sealed)
-    }
-    package init(from reader: inout ByteReader) throws(DecodeError) {
-        sender = try reader.string()
-        type = try reader.string()
-        sealed = Array(try reader.blob())
-    }
 }
 
 extension StateKeys {

@@ -1,38 +1,8 @@
-package import MatrixModel
-package import Primitives
+import Primitives
 import Projections
 
-/// A fact that sets one encrypted item of account data. `roomID` is nil for global items.
-package struct AccountDataSet: FactPayload {
-    package static var kind: UInt8 { 37 }
+extension AccountDataSet {
     package var restoreRule: RestoreRule { .undo }
-    package var userID: UserID
-    package var roomID: RoomID?
-    package var type: ByteString
-    package var sealed: [UInt8]
-
-    package init(userID: UserID, roomID: RoomID?, type: ByteString, sealed: [UInt8]) {
-        self.userID = userID
-        self.roomID = roomID
-        self.type = type
-        self.sealed = sealed
-    }
-
-    package func encode(into writer: inout ByteWriter) {
-        writer.string(userID)
-        writer.stringOrEmpty(roomID)
-        writer.string(type)
-        writer.blob(sealed)
-    }
-
-    package init(from reader: inout ByteReader) throws(DecodeError) {
-        userID = try reader.string()
-        roomID = try reader.stringOrNil()
-        type = try reader.string()
-        sealed = Array(try reader.blob())
-    }
-
-    package var encryptedItems: [[UInt8]] { [sealed] }
 
     package func apply(
         into rows: inout Projector,

@@ -1,5 +1,4 @@
 package import MatrixModel
-import Primitives
 
 /// Support for optimistic concurrency: the conflict error and the encoding of the row version that
 /// a command expects.
@@ -14,19 +13,4 @@ extension MatrixError {
         "Another request changed this data at the same time. Try again.",
         status: 409
     )
-}
-
-extension ByteWriter {
-    /// Writes the version of the row on which a command is based: 0 for none, or 1 followed by the
-    /// log index that set the row.
-    mutating func expectedVersion(_ index: LogIndex?) {
-        bool(index != nil)
-        if let index { varint(index.raw) }
-    }
-}
-
-extension ByteReader {
-    mutating func expectedVersion() throws(DecodeError) -> LogIndex? {
-        try bool() ? LogIndex(try varint()) : nil
-    }
 }

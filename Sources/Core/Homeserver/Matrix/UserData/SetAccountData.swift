@@ -1,56 +1,12 @@
-import Encryption
-package import MatrixModel
+import MatrixModel
 package import Primitives
 
-/// A command that sets one item of account data.
-package struct SetAccountData: UserCommand {
+extension SetAccountData {
     /// The maximum number of items for one user across all rooms. A user typically has a few items
     /// in each room.
     package static let itemsMax = 20_000
     /// The maximum total encrypted size for one user, in bytes. An initial sync returns all of it.
     package static let bytesMax = 8 << 20
-
-    package var userID: UserID
-    /// Nil for global items.
-    package var roomID: RoomID?
-    package var type: ByteString
-    /// A JSON object.
-    package var content: [UInt8]
-    /// The log index of the item on which `content` is based, or zero if there was no item. The
-    /// command is rejected if the item has changed since. Nil overwrites unconditionally.
-    package var replacing: LogIndex?
-    package init(
-        userID: UserID,
-        roomID: RoomID?,
-        type: ByteString,
-        content: [UInt8],
-        replacing: LogIndex? = nil
-    ) {
-        self.userID = userID
-        self.roomID = roomID
-        self.type = type
-        self.content = content
-        self.replacing = replacing
-    }
-
-    package static var kind: UInt8 { 29 }
-    package static var version: UInt8 { 2 }
-
-    package func encode(into writer: inout ByteWriter) {
-        writer.string(userID)
-        writer.stringOrEmpty(roomID)
-        writer.string(type)
-        writer.blob(content)
-        writer.expectedVersion(replacing)
-    }
-
-    package init(from reader: inout ByteReader) throws(DecodeError) {
-        userID = try reader.string()
-        roomID = try reader.stringOrNil()
-        type = try reader.string()
-        content = Array(try reader.blob())
-        replacing = try reader.expectedVersion()
-    }
 
     package var bytesRecorded: Int { content.count + Command.entryOverheadBytes }
 

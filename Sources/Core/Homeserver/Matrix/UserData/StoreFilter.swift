@@ -1,33 +1,7 @@
-import Encryption
-package import MatrixModel
+import MatrixModel
 package import Primitives
 
-/// A command that stores a `/sync` filter under an ID that the gateway generated.
-package struct StoreFilter: UserCommand {
-    package var userID: UserID
-    package var filterID: String
-    /// A JSON object.
-    package var content: [UInt8]
-    package init(userID: UserID, filterID: String, content: [UInt8]) {
-        self.userID = userID
-        self.filterID = filterID
-        self.content = content
-    }
-
-    package static var kind: UInt8 { 30 }
-
-    package func encode(into writer: inout ByteWriter) {
-        writer.string(userID)
-        writer.string(filterID)
-        writer.blob(content)
-    }
-
-    package init(from reader: inout ByteReader) throws(DecodeError) {
-        userID = try reader.string()
-        filterID = try reader.string()
-        content = Array(try reader.blob())
-    }
-
+extension StoreFilter {
     package var scopes: [ByteString] { [ByteString(userID)] }
 
     package func decide(

@@ -3,23 +3,7 @@ package import MatrixModel
 package import Primitives
 package import Projections
 
-/// The number and total encrypted size of a user's account data items.
-package struct AccountDataUsageRow: Row {
-    package var items: UInt64
-    package var bytes: UInt64
-    package init(items: UInt64 = 0, bytes: UInt64 = 0) {
-        self.items = items
-        self.bytes = bytes
-    }
-    package func encode(into writer: inout ByteWriter) {
-        writer.varint(items)
-        writer.varint(bytes)
-    }
-    package init(from reader: inout ByteReader) throws(DecodeError) {
-        items = try reader.varint()
-        bytes = try reader.varint()
-    }
-
+extension AccountDataUsageRow {
     /// Updates the totals when an item of `now` bytes replaces one of `before` bytes. `before` is
     /// nil for a new item.
     package mutating func replace(_ before: Int?, with now: Int) {

@@ -1,0 +1,7 @@
+import AdminProtocol
+
+extension CommandHandlers {
+    mutating func addDoctor() {
+        add(\.doctor) { $0.doctor() }
+    }
+}

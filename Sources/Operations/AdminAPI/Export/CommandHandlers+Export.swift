@@ -1,0 +1,7 @@
+import AdminProtocol
+
+extension CommandHandlers {
+    mutating func addExport() {
+        add(\.messagesSample) { try $0.server.sampleMessages() }
+    }
+}

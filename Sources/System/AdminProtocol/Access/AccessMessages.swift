@@ -1,0 +1,3 @@
+package import Homeserver
+
+extension ServiceTokenState: AdminChoice {}

@@ -1,0 +1,17 @@
+extension BackupStatusResponse {
+    /// The reason why a period cannot be restored.
+    package enum GapCause: String, AdminChoice { case interruption, damage }
+}
+
+/// The outcome of a restore drill. It is `pending` if the target has had no drill yet.
+package enum DrillOutcome: String, AdminChoice { case pending, passed, partial, failed }
+
+extension BackupStartResponse {
+    package init(target: String, status: BackupStatusResponse?, nextStep: String? = nil) {
+        (self.target, self.nextStep) = (target, nextStep ?? status?.nextStep)
+        windowDays = status?.windowDays
+        recoveryKeyRequired = status == nil ? true : nil
+        (healthy, targets, drills) = (status?.healthy, status?.targets, status?.drills)
+        (restoredUntil, historyStartsAt) = (status?.restoredUntil, status?.historyStartsAt)
+    }
+}
