@@ -179,7 +179,7 @@ package struct NodeFiles: Sendable {
         keyRings = try NodeKeyRings(in: directory, root: root.secret, isNew: isNew)
         let peers = try PeersFile.read(keyRings.seal)
         let migration = FileAuthentication(keyRings, partitions: configuration.partitions.count)
-        try migration.discardOutdatedRows()
+        try migration.setOutdatedRowsAside()
         try migration.complete {
             infoLog(.warning, "converting \($0) to the authenticated file format")
         }

@@ -64,7 +64,7 @@ package struct DirectoryMigration {
             try checkFreeSpace()
             response.needed = true
         }
-        if !needsLevel { try files?.discardOutdatedRows() }
+        if !needsLevel { try files?.setOutdatedRowsAside() }
         try DataDirectoryIdentity.raiseLevel(to: .lowest, in: directory)
         try files?.complete(willConvert: willConvert)
         return response

@@ -28,14 +28,18 @@ struct FileAuthentication {
 
     var isComplete: Bool { keyRings.node.ring.authenticatedFiles == .all }
 
-    /// Deletes the state store if a development version of release 0.10.0 can have written it, so
+    /// Moves the state store aside if a development version of release 0.10.0 can have written it, so
     /// that the node rebuilds it. Those versions derived fewer rows from the same log. Call this
     /// before `complete`, for a directory that already has feature level 2.
-    func discardOutdatedRows() throws {
-        guard keyRings.node.ring.authenticatedFiles == .nothing else { return }
+    func setOutdatedRowsAside() throws {
         let path = keyRings.seal.directory + "/state"
-        try RecoveredDirectory.remove(path)
-        try NodeFiles.syncParentDirectory(of: path)
+        guard keyRings.node.ring.authenticatedFiles == .nothing, NodeFiles.exists(path) else {
+            return
+        }
+        // The rows may be the only intact copy of a Raft snapshot, so they must stay usable.
+        try NodeFiles.dataKeys(of: keyRings.node.ring).authenticateFiles(in: path)
+        try DatabaseCopy.remove(path + "-damaged")
+        _ = try DatabaseCopy.setAside(path, at: path + "-damaged")
     }
 
     /// Performs the remaining steps. The databases must be closed.
