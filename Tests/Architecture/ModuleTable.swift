@@ -53,7 +53,8 @@ enum ModuleTable {
 
     /// Returns the modules that a manifest declares with its helper functions.
     static func parse(_ manifest: String) -> [Module] {
-        let call = #/\b(pure|effectful|program|library|plugin|buildTool)\(\s*"([^"]+)"(?:,\s*\[([^\]]*)\])?/#
+        let call =
+            #/\b(pure|effectful|program|library|plugin|buildTool)\(\s*"([^"]+)"(?:,\s*\[([^\]]*)\])?/#
         return manifest.matches(of: call).map { match in
             let (_, function, path, list) = match.output
             let kind: Kind =

@@ -12,7 +12,8 @@ struct SettingTests {
         )
         return settings.map { setting in
             let words = setting.split(separator: " ").last!.split(separator: "_")
-            return words[0] + words.dropFirst().map { $0.prefix(1).uppercased() + $0.dropFirst() }
+            return words[0]
+                + words.dropFirst().map { $0.prefix(1).uppercased() + $0.dropFirst() }
                 .joined()
         }
     }

@@ -8,8 +8,10 @@ struct StoredTypeTests {
 
     @Test("Keyspace.md or Audit.md lists every table with its number")
     func tables() throws {
-        let text = try ["Keyspace", "Audit"].map { try SourceTree.read("../Specs/Formats/\($0).md") }
-            .joined()
+        let text = try ["Keyspace", "Audit"].map {
+            try SourceTree.read("../Specs/Formats/\($0).md")
+        }
+        .joined()
         let missing = try SourceTree.words(#"(?m)^table 0x(\w+ \w+)"#, in: schemas).filter {
             let (number, name) = ($0.prefix(2), $0.dropFirst(3))
             return !text.contains("\(number)` | `\(name)` |")
@@ -25,7 +27,10 @@ struct StoredTypeTests {
         let tested = try SourceTree.words(#"\b([A-Z]\w+)"#, in: files)
         let modules = ["Core/Homeserver", "Store/Projections"].flatMap(SourceTree.sourceFiles)
         let rows = try SourceTree.words(#"(?m)^row (\w+)"#, in: modules).union(
-            SourceTree.words(#"(?m)^(?:package )?(?:struct|fact \d+) (\w+):[^{\n]*\bRow\b"#, in: modules)
+            SourceTree.words(
+                #"(?m)^(?:package )?(?:struct|fact \d+) (\w+):[^{\n]*\bRow\b"#,
+                in: modules
+            )
         )
         #expect(rows.count > 50 && rows.subtracting(tested) == [], "see GoldenRowTests.swift")
     }

@@ -63,7 +63,8 @@ struct AdminCommand {
                     try words.expectEnd()
                     values[fieldName] = name
                     code.add(
-"@\(wrapper.upperCamelCase)(help: \(help)) " + "var \(name): \(wrapper == "flag" ? "Bool = false" : type)",
+                        "@\(wrapper.upperCamelCase)(help: \(help)) "
+                            + "var \(name): \(wrapper == "flag" ? "Bool = false" : type)",
                         from: child
                     )
                 case "confirm":

@@ -75,7 +75,8 @@ struct Record {
                 fields.append(try Field(&words))
             }
         }
-        if let field = fields.filter(\.isStored).dropLast().first(where: { $0.encoding == "tail" }) {
+        if let field = fields.filter(\.isStored).dropLast().first(where: { $0.encoding == "tail" })
+        {
             throw field.line.error("only the last field can be a tail")
         }
         guard fields.isEmpty || cases.isEmpty else {

@@ -85,22 +85,38 @@ struct GoldenRowTests {
     @Test("The rows of backups and restores have their golden bytes")
     func backups() throws {
         let drill = BackupDrill(
-            beganAt: 300, milliseconds: 2, restorePoint: 3, entries: 4, rows: 5, messages: 6,
-            partitions: 7, firstSkippedPartition: 8, errorMessage: "e"
+            beganAt: 300,
+            milliseconds: 2,
+            restorePoint: 3,
+            entries: 4,
+            rows: 5,
+            messages: 6,
+            partitions: 7,
+            firstSkippedPartition: 8,
+            errorMessage: "e"
         )
         try check(BackupDrillRow(drill: drill), "01" + "ac020203040506" + "00070008" + "0165")
         let plan = BackupPlan(recipient: [1], id: [2, 3], access: [4], startedAt: 300)
         try check(BackupPlanRow(plan: plan), "01" + "0101" + "020203" + "0104" + "ac02")
         let restored = ClusterRestored(
-            timeline: 2, historyID: 3, at: 300, restorePoint: 5, ends: [.init(.audit, LogIndex(6))]
+            timeline: 2,
+            historyID: 3,
+            at: 300,
+            restorePoint: 5,
+            ends: [.init(.audit, LogIndex(6))]
         )
         try check(RestorationRow(fact: restored), "01" + "020000000000000003ac0205" + "01fffe06")
     }
 
-    @Test("The rows of a hold's grace period, of relations and of the test level have their golden bytes")
+    @Test(
+        "The rows of a hold's grace period, of relations and of the test level have their golden bytes"
+    )
     func smallRows() throws {
         try check(HoldGraceRow(endsAt: 300), "01ac02")
-        let targets = RelationTargetsRow(parent: StreamPosition(300), ancestors: [StreamPosition(5)])
+        let targets = RelationTargetsRow(
+            parent: StreamPosition(300),
+            ancestors: [StreamPosition(5)]
+        )
         try check(targets, "01ac020105")
         #if TEST_FEATURE_LEVEL
         try check(TestMarkerRow(7), "010000000000000007")

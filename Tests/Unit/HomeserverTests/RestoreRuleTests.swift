@@ -92,7 +92,8 @@ struct RestoreRuleTests {
         for golden in GoldenFact.all {
             let payload = type(of: golden.fact.payload)
             let rule = name(of: golden.fact.restoreRule)
-            let row = lines.first { $0.hasPrefix("| `\(payload)` | `") } ?? "| `\(payload)` | `undo` |"
+            let row =
+                lines.first { $0.hasPrefix("| `\(payload)` | `") } ?? "| `\(payload)` | `undo` |"
             let isExplained = lines.contains { $0.hasPrefix("| `\(rule)` |") }
             #expect(row == "| `\(payload)` | `\(rule)` |", "Facts.md needs the rule \(rule)")
             #expect(isExplained, "Facts.md does not explain the rule \(rule)")
