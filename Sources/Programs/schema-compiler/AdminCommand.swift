@@ -4,7 +4,7 @@ struct AdminCommand {
     let name: String
     let request: String?
     let response: FieldType
-    let level: String?
+    let level: Level?
     /// The arguments of `AdminCommand.init` in `AdminProtocol` that follow the name.
     let rule: [Line]
     /// The lines `cli`, which each declare a command of `warbler` that makes this call.
@@ -30,7 +30,7 @@ struct AdminCommand {
     func generateDefinition(into code: inout Output) {
         let type = "AdminCommand<\(request ?? "NoArguments"), \(response)>"
         let arguments = ["\"\(name)\","] + rule.map { String($0.content) }
-        let since = level.map { ", since: FeatureLevel(\($0))" } ?? ""
+        let since = level.map { ", since: \($0.code)" } ?? ""
         code.declare(
             "package let \(property) = \(type)(\(arguments.joined(separator: "\n"))\(since))",
             from: line

@@ -17,10 +17,10 @@ struct Output {
     }
 
     /// Adds code that only the test build compiles if `level` is `test`.
-    mutating func add(since level: String?, _ body: (inout Output) throws -> Void) rethrows {
-        if level == "test" { add("#if TEST_FEATURE_LEVEL") }
+    mutating func add(since level: Level?, _ body: (inout Output) throws -> Void) rethrows {
+        if level == .test { add("#if TEST_FEATURE_LEVEL") }
         try body(&self)
-        if level == "test" { add("#endif") }
+        if level == .test { add("#endif") }
     }
 }
 

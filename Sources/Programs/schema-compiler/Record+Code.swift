@@ -12,8 +12,7 @@ extension Record {
         if let kind { code.add("\(access)static var kind: UInt8 { \(kind) }") }
         if let version { code.add("\(access)static var version: UInt8 { \(version) }", from: line) }
         if let level {
-            let value = level == "test" ? ".test" : "FeatureLevel(\(level))"
-            code.add("\(access)static var introduced: FeatureLevel { \(value) }", from: line)
+            code.add("\(access)static var introduced: FeatureLevel { \(level.code) }", from: line)
         }
         if !cases.isEmpty {
             try generateUnion(into: &code, schemas)

@@ -39,7 +39,7 @@ struct Record {
     private(set) var kind: UInt8?
     /// The name, preceded by the names of the enclosing types.
     let name: String
-    private(set) var level: String?
+    private(set) var level: Level?
     private(set) var version: String?
     private(set) var options: Set<Option> = []
     private(set) var protocols: String
@@ -55,7 +55,7 @@ struct Record {
         if words.skip(":") { protocols += ", " + words.code(until: ";") }
         while words.skip(";") {
             if kind != nil, words.skip("since") {
-                level = try words.name("a feature level")
+                level = try Level(&words)
             } else if words.skip("version") {
                 version = try words.name("a version")
             } else if let option = Option.allCases.first(where: { words.skip($0.rawValue) }) {
@@ -94,6 +94,10 @@ struct Record {
             return try Field(&words, isNamed: text.prefix { !" [".contains($0) }.hasSuffix(":"))
         }
         try words.expectEnd()
+        // The simulator would not find the ciphertext there.
+        guard !values.contains(where: { $0.encoding == "sealed" }) else {
+            throw line.error("`as sealed` needs a field of a fact or a struct")
+        }
         cases.append(Case(line: line, tag: tag, name: name, values: values))
     }
 

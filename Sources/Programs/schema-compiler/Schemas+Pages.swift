@@ -3,11 +3,15 @@ extension Schemas {
     /// The tables of all formats, each preceded by a line `# KEYWORD`.
     var tables: String {
         let numbered = [Record.Keyword.fact, .command, .peer].map { keyword in
-            let rows = records(keyword).filter { $0.level != "test" }.map {
-                "| \($0.kind!) | `\($0.name)` | \($0.level ?? "2") | \(layout(of: $0)) |\n"
+            // Commands and peer messages are never stored, so their schemas suffice.
+            let isStored = keyword == .fact
+            let rows = records(keyword).compactMap { record -> String? in
+                guard case .released(let level) = record.level ?? .released(2) else { return nil }
+                let fields = isStored ? " \(layout(of: record)) |" : ""
+                return "| \(record.kind!) | `\(record.name)` | \(level) |\(fields)\n"
             }
-            return "# \(keyword)\n| Kind | Name | Level | Fields |\n|---:|---|---:|---|\n"
-                + rows.joined()
+            let heading = isStored ? " Fields |\n|---:|---|---:|---|" : "\n|---:|---|---:|"
+            return "# \(keyword)\n| Kind | Name | Level |\(heading)\n" + rows.joined()
         }
         let named = [[Record.Keyword.row], [.struct, .union]].map { keywords in
             let rows = records.filter { keywords.contains($0.keyword) }

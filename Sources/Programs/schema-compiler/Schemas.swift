@@ -7,7 +7,7 @@ struct Schemas {
         let line: Line
         let number: UInt8
         let name: String
-        let level: String?
+        let level: Level?
     }
 
     private(set) var records: [Record] = []
@@ -40,9 +40,9 @@ struct Schemas {
             numbers[number.type] = number
         case "table":
             let (number, name) = (try words.byte("a number"), try words.name())
-            stateTables.append(
-                Table(line: line, number: number, name: name, level: try words.level())
-            )
+            // A released table needs no level, because only facts write its rows.
+            let level = try words.level(isTest: true)
+            stateTables.append(Table(line: line, number: number, name: name, level: level))
             try claim("table \(number)", "table \(name)", for: line)
         case "admin":
             adminCommands.append(try AdminCommand(&words))
@@ -105,19 +105,5 @@ struct Schemas {
         }
         try generateLists(of: module, into: &code)
         return code.text
-    }
-}
-
-extension Words {
-    /// Reads the end of a line, which may be `; since LEVEL`.
-    mutating func level() throws -> String? {
-        guard skip(";") else {
-            try expectEnd()
-            return nil
-        }
-        try expect("since")
-        let level = try name("a feature level")
-        try expectEnd()
-        return level
     }
 }

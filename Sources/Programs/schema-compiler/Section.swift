@@ -55,7 +55,7 @@ struct Section {
             isListEntry
             ? "\"\(key)\", \\.\(name)" : "\"\(self.key).\(key)\", \\.\(self.key.camelCase).\(name)"
         let list = [place] + plain + [line.text.literal] + arguments[plain.count...]
-        let suffix = level.map { ".since( FeatureLevel(\($0)))" } ?? ""
+        let suffix = level.map { ".since(\($0.code))" } ?? ""
         entries.append(("all.append(.\(parser)(\(list.joined(separator: ", ")))\(suffix))", line))
     }
 

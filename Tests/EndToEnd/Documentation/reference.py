@@ -433,14 +433,14 @@ def _fields() -> str:
 
 
 def _features() -> str:
-    """Lists the folders that contain a schema, or whose name occurs in several modules."""
+    """Lists the folders whose name occurs in several modules."""
     folders = collections.defaultdict(list)
     for folder in sorted({path.parent for path in (ROOT / "Sources").glob("*/*/*/**/*.s[wc]*")}):
         folders[folder.name].append(folder)
     rows = [
         [name, _codes(path.relative_to(ROOT / "Sources").parent.as_posix().split("/", 1)[1] for path in paths)]
         for name, paths in sorted(folders.items())
-        if len(paths) > 1 or any(paths[0].glob("*.schema"))
+        if len(paths) > 1
     ]
     return _page("Features and their folders", [_table(["Folder", "Modules that have it"], rows)])
 

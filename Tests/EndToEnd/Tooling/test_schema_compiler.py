@@ -32,6 +32,10 @@ def _compile(directory, schema):
         ("row A\n    a: String? as tail\n    b: Bool\n", 2, "only the last field"),
         ("row A\n    a: String\n    init(b)\n", 3, "A has no field `b`"),
         ("union A\n    1 a\n    1 b\n", 3, "tag 1 already belongs to a"),
+        ("union A\n    1 a([UInt8] as sealed)\n", 2, "`as sealed` needs a field of a fact"),
+        ("fact 1 A; since three\n", 1, "expected a feature level"),
+        ("table 1 a; since 3\n", 1, "expected `test`"),
+        ("admin a.b -> C; since test\n    .read\n", 1, "expected a number"),
         ("section a: A\n    setting b: flag = true\n", 2, "describe b"),
     ],
 )
