@@ -23,8 +23,6 @@ package final class BackupDrills: Sendable {
     /// The factor by which a state store can exceed its final size while it is written.
     private static let spaceFactor: UInt64 = 2
     private static let stopSeconds = 10
-    /// The time for which a requested drill waits for a scheduled one.
-    private static let queueSeconds = 60
     private static let catchUpSeconds: UInt64 = 60
     /// The delay before retrying a drill that could not start or whose result could not be
     /// recorded.
@@ -82,7 +80,7 @@ package final class BackupDrills: Sendable {
             }
             // Lower the priority of this thread only, so that user requests come first.
             setpriority(__priority_which_t(PRIO_PROCESS.rawValue), 0, 10)
-            _ = try? perform(due.target, due.plan) { _ in }
+            _ = try? run(due.target, due.plan, waits: false) { _ in }
         }
         thread.start()
         thread.detach()
@@ -121,24 +119,20 @@ package final class BackupDrills: Sendable {
     // MARK: Running a drill
 
     /// Restores the backup at a target and records the result.
+    ///
+    /// - Parameter waits: Whether to wait for a running drill or rebuild check.
     package func run(
         _ target: String,
         _ plan: BackupPlan,
-        _ progress: (JSONValue) -> Void
-    ) throws -> BackupDrill {
-        // The first scheduled drill begins just when an administrator tests a new target.
-        _ = work.wait(timeout: .now() + .seconds(Self.queueSeconds))
-        return try perform(target, plan, progress)
-    }
-
-    private func perform(
-        _ target: String,
-        _ plan: BackupPlan,
+        waits: Bool = true,
         _ progress: (JSONValue) -> Void
     ) throws -> BackupDrill {
         var drill = BackupDrill(beganAt: WallTime.now)
         do {
-            try RebuildCheck(files).exclusively { try restore(target, plan, &drill, progress) }
+            try RebuildCheck(files).exclusively(waits: waits) {
+                drill.beganAt = .now
+                try restore(target, plan, &drill, progress)
+            }
         } catch let error as Stopped { throw error } catch let error as AdminFailure
             where error.code == "unavailable" || error.errorCode == ErrorCode.adminBusy
         { throw error } catch ArchiveError.unreachable(let why) {

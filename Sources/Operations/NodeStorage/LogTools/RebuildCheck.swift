@@ -1,5 +1,6 @@
 package import AdminProtocol
 package import Configuration
+import Dispatch
 import Glibc
 import Homeserver
 import KeyValue
@@ -11,13 +12,15 @@ import Partitions
 package import Primitives
 import Projections
 package import RocksKeyValue
-import Synchronization
 
 /// The check behind `warbler rebuild`. It loads the Raft snapshots into an empty store, replays the
 /// log after them, and compares every row with the live state store.
 package struct RebuildCheck {
     /// Concurrent checks would write to the same directory.
-    private static let lock = Mutex(())
+    private static let turn = DispatchSemaphore(value: 1)
+    /// The time for which a check waits for another one. The first scheduled drill begins just when
+    /// an administrator tests a new target.
+    private static let queueSeconds = 60
     private static let directoryPrefix = "rebuild-"
 
     private let log: RocksKeyValueStore
@@ -53,20 +56,24 @@ package struct RebuildCheck {
 
     /// Runs `body` with an empty working directory that is deleted afterwards. Throws if another
     /// check is running.
-    package func exclusively<Result>(_ body: () throws -> Result) throws -> Result {
-        let result = try Self.lock.withLockIfAvailable { _ in
-            // An earlier run may have failed to clean up.
-            try? clear()
-            defer { try? clear() }
-            return try body()
-        }
-        guard let result else {
+    ///
+    /// - Parameter waits: Whether to wait for that check first, for at most a minute.
+    package func exclusively<Result>(
+        waits: Bool = true,
+        _ body: () throws -> Result
+    ) throws -> Result {
+        let deadline = DispatchTime.now() + .seconds(waits ? Self.queueSeconds : 0)
+        guard Self.turn.wait(timeout: deadline) == .success else {
             throw AdminFailure(
                 .adminBusy,
                 "A rebuild check or restore drill is already running. Try again when it has finished."
             )
         }
-        return result
+        defer { Self.turn.signal() }
+        // An earlier run may have failed to clean up.
+        try? clear()
+        defer { try? clear() }
+        return try body()
     }
 
     /// Deletes the working directories of processes that were interrupted.
