@@ -15,25 +15,28 @@ import Queries
 extension AdminCommands {
     /// Converts any error of a handler. Handlers throw untyped errors, and the dispatcher calls this.
     package func failure(for error: any Error) -> AdminFailure {
+        .converting(error, health: health, isCut: !node.unreachablePartitions.isEmpty)
+    }
+}
+
+extension AdminFailure {
+    /// Converts an error, also before the node is ready.
+    ///
+    /// - Parameter isCut: Whether the node cannot reach some partitions.
+    static func converting(_ error: any Error, health: Health, isCut: Bool) -> AdminFailure {
         switch error {
         case let failure as AdminFailure: return failure
-        case let error as KeyError: return AdminFailure(error.code, error.fullMessage)
         case ReadFailure.keyAbsent:
             return AdminFailure(
                 .nodeReplay,
                 "An encryption key has not reached this node yet. Try again."
             )
         case let error as StoreError where error.code == .withheld || error.code == .closed:
-            return failure(for: MatrixError.outOfService)
-        case is StoreError, is UnsupportedFormat, is LogError, is LogCorruption,
-            is LogTableCorruption,
-            is UnappliableEntry:
-            let cause = StartFailure(error)
-            return AdminFailure(cause.code == .nodeStart ? .diskCorrupt : cause.code, cause.message)
+            return converting(MatrixError.outOfService, health: health, isCut: isCut)
         case is DecodeError, is ReadFailure, is SealError:
             return AdminFailure(.diskCorrupt, "\(error)")
         case let refusal as PermissionDenied: return .denied(refusal.reason)
-        case NodeError.unconfirmed where !health.lacksQuorum && !node.unreachablePartitions.isEmpty:
+        case NodeError.unconfirmed where !health.lacksQuorum && isCut:
             return AdminFailure(
                 .clusterQuorum,
                 "This command needs a region that this node cannot reach. Run `warbler cluster "
@@ -49,7 +52,10 @@ extension AdminCommands {
                 code: isFull ? ErrorCode.diskLow.rawValue : error.code.rawValue,
                 message: error.message
             )
-        default: return AdminFailure(.adminUnknown, "\(error)")
+        default:
+            let cause = StartFailure(error)
+            let fallback: ErrorCode = error is LogError ? .diskCorrupt : .adminUnknown
+            return AdminFailure(cause.code == .nodeStart ? fallback : cause.code, cause.message)
         }
     }
 }

@@ -58,8 +58,8 @@ package struct AdminDispatcher: Sendable {
     }
 
     private func failure(for error: any Error) -> AdminFailure {
-        commands.withLock { $0 }?.failure(for: error) ?? error as? AdminFailure
-            ?? AdminFailure(.adminUnknown, "\(error)")
+        commands.withLock { $0 }?.failure(for: error)
+            ?? .converting(error, health: health, isCut: false)
     }
 
     private func run(_ received: AdminRequest, _ progress: (JSONValue) -> Void) throws -> JSONValue

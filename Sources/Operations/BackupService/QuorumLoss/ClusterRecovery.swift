@@ -49,9 +49,11 @@ package struct ClusterRecovery: Sendable {
     package func run(
         _ request: RecoverRequest,
         _ progress: (JSONValue) -> Void
-    ) throws(AdminFailure) -> ClusterRecoverResponse {
+    ) throws -> ClusterRecoverResponse {
         guard !request.keepSessions || !request.force && !request.compromised else {
-            throw .badArgument("--keep-sessions cannot be used with --force or --compromised.")
+            throw AdminFailure.badArgument(
+                "--keep-sessions cannot be used with --force or --compromised."
+            )
         }
         try checkMajorityIsLost()
         do {
