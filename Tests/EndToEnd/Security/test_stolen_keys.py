@@ -1,9 +1,11 @@
 """A copy of a node's disk and root key is not enough to sign in, and a rotation ends what the thief may have seen."""
 
+import hashlib
 import hmac
 import json
 import re
 import secrets
+import time
 
 import pytest
 
@@ -17,7 +19,7 @@ from harness.log_tools import run_log_command, verify_log
 from harness.matrix import Client, Refused
 from harness.push_gateway import PushGateway
 from harness.remote_cli import PASSWORD, PREFIX, PUBLIC, RemoteUser, recovery_codes_on, totp_code
-from harness.thief import Thief
+from harness.thief import Thief, authenticated, recovery_link
 from harness.wire import Connection, Transport
 
 SETTINGS = {"server": PUBLIC, "partitions": {"count": 2}}
@@ -108,6 +110,28 @@ def test_forged_credentials_are_refused(context):
     assert not any(accepted.values()), accepted
     assert not thief.can_sign_in(node.port, olga.user)
     olga.log_in().cli("user", "list")
+
+
+def test_forgeries_have_the_layout_of_real_credentials(context):
+    """A malformed forgery would be refused even by a server that stores no hashes."""
+    node = context.node(settings=SETTINGS).start()
+    thief, user = _steal(context, node), RemoteUser(context, node, "anna").create_with_role("owner")
+    process, address = user.begin_login()
+    with process:
+        user.approve(address)
+        process.kill()
+    began = time.time_ns() // 1_000_000
+    browser = _enter_password([node.port], "anna")
+    browser.fill(recovery=user.recovery_codes.pop())
+    logins = {authenticated(user.user, 1, moment) for moment in range(began, time.time_ns() // 1_000_000 + 1)}
+    cookie = thief.token_key.derive("browser-session").open(browser.cookies[PERSON])
+    assert cookie[:32] == hashlib.sha256(browser.cookies["__Host-warbler-login"].encode()).digest()
+    assert cookie[32:] in logins
+
+    ben = Client.register(node.port, "ben")
+    token = _json(node, "user", "recover", "ben", "--yes")["link"].partition("token=")[2]
+    payload = thief.token_key.derive("one-time-link", thief.timeline).open(token)
+    assert payload in {recovery_link(ben.user, version) for version in range(3)}
 
 
 def test_token_of_an_agent_cannot_be_rebuilt_from_its_stored_grant(context):

@@ -64,6 +64,15 @@ def test_node_asks_for_the_migration_and_a_second_run_changes_nothing(context, f
     assert recorded_level(node) == 3
 
 
+def test_outdated_rows_are_kept_in_a_form_that_the_node_can_open(context):
+    node, expected = saved_node(context, "0.10.0-15ecfe9e")
+    node.start().stop()
+    shutil.rmtree(node.data / "state")
+    (node.data / "state-damaged").rename(node.data / "state")
+    check_responses(node.start(), [record for record in expected["responses"] if record["status"] == 200])
+    assert not (node.data / "state-damaged").exists(), "the node has rebuilt its rows again"
+
+
 @pytest.mark.timeout(900)
 def test_migration_resumes_after_a_kill_at_each_step(context):
     library = compile_c(context, "killer.so", _KILLER, "-shared", "-fPIC", "-ldl")

@@ -42,6 +42,16 @@ def _now():
     return int(time.time() * 1_000)
 
 
+def authenticated(user, version, milliseconds=None):
+    """Returns the record of a login that a cookie, a login form and an authorization code contain."""
+    return string(user) + varint(version) + varint(milliseconds or _now()) + b"\1"
+
+
+def recovery_link(user, version):
+    """Returns the payload of an account recovery link."""
+    return b"\2" + string(user) + b"\0" + varint(version)
+
+
 class Key:
     """A server key, or a key that is derived from one."""
 
@@ -86,13 +96,13 @@ class Thief:
 
     def forge_cookie(self, port, user, version):
         browser, digest = self._browser(port)
-        cookie = self.token_key.derive("browser-session").seal(digest + self._authenticated(user, version))
+        cookie = self.token_key.derive("browser-session").seal(digest + authenticated(user, version))
         browser.cookies[self.cookie_prefix + "person"] = cookie
         return self._succeeded(browser.open(self.pages + "account"), 200) and user.encode() in browser.page.body
 
     def forge_form(self, port, user, version):
         browser, digest = self._browser(port)
-        payload = digest + string("en") + b"\3\0\1" + self._authenticated(user, version) + b"\0\0"
+        payload = digest + string("en") + b"\3\0\1" + authenticated(user, version) + b"\0\0"
         form = self.token_key.derive("login-form").seal(payload)
         return self._succeeded(browser.open(f"{self.pages}continue?login={form}"), 303)
 
@@ -101,12 +111,12 @@ class Thief:
         request = _sha256(fields["client_id"]) + string(fields["redirect_uri"]) + b"\0\0"
         request += _sha256(fields["code_verifier"])
         request += string("urn:matrix:client:api:* urn:matrix:client:device:THIEFTHIEF") + b"\0"
-        payload = os.urandom(16) + self._authenticated(user, version) + string("Thief") + request
+        payload = os.urandom(16) + authenticated(user, version) + string("Thief") + request
         code = "wac_" + self.token_key.derive("authorization-code").seal(payload)
         return self._gets_token(port, grant_type="authorization_code", code=code, **fields)
 
     def forge_recovery_link(self, port, user, version):
-        return self.forge_link(port, b"\2" + string(user) + b"\0" + varint(version))
+        return self.forge_link(port, recovery_link(user, version))
 
     def forge_link(self, port, payload):
         token = self.token_key.derive("one-time-link", self.timeline).seal(payload)
@@ -135,10 +145,6 @@ class Thief:
         browser, secret = Browser([port]), _base64(os.urandom(32))
         browser.cookies[self.cookie_prefix + "login"] = secret
         return browser, _sha256(secret)
-
-    @staticmethod
-    def _authenticated(user, version):
-        return string(user) + varint(version) + varint(_now()) + b"\1"
 
     def _gets_token(self, port, **fields):
         with Connection(port) as connection:
