@@ -90,12 +90,16 @@ extension ChangeFeed {
     /// `TypingUpdates.known`). Expired notifications are removed first, so the result does not
     /// depend on a timer.
     ///
-    /// - Parameter roomsMax: The maximum number of rooms that the device's token can track. Further
-    ///   rooms are omitted.
+    /// - Parameters:
+    ///   - roomsMax: The maximum number of rooms that the device's token can track. Further rooms
+    ///     are omitted.
+    ///   - available: The only rooms that the response can contain, if there is such a limit. The
+    ///     state of all other rooms in `known` is unchanged.
     package func typingUpdates(
         _ subscription: FeedSubscription,
         known: [UInt64],
         roomsMax: Int,
+        only available: Set<RoomID>? = nil,
         now: WallTime
     ) -> TypingUpdates {
         update { state, _ in
@@ -105,7 +109,13 @@ extension ChangeFeed {
             var rooms: [TypingUpdates.Room] = []
             var typists: [UInt64] = []
             var unsent: [Int] = []
-            for slot in state.subscriptions[subscription.id]!.rooms {
+            var slots = state.subscriptions[subscription.id]!.rooms
+            if let available {
+                slots = slots.filter { available.contains(state.slots[$0].roomID) }
+                let digests = Set(slots.map { state.slots[$0].digest })
+                typists = known.filter { !digests.contains($0 >> 32) }
+            }
+            for slot in slots {
                 if state.slots[slot].typists > 0 { state.expireTyping(slot, now) }
                 let (digest, current) = (state.slots[slot].digest, state.slots[slot].typists)
                 guard let before = known.last(where: { $0 >> 32 == digest }) else {

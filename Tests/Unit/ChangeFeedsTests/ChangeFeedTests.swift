@@ -320,6 +320,21 @@ struct ChangeFeedTests {
         #expect(feed.typing(in: room, now: 200) == [])
     }
 
+    @Test("A token keeps the typing state of a room that the response cannot contain")
+    func heldTyping() {
+        let subscription = listen().subscription
+        feed.setTyping(roomID: room, userID: "@bob:t", until: 100, now: 0)
+        let known = typingUpdates([], now: 0).known
+        func updates(only rooms: Set<RoomID>?) -> TypingUpdates {
+            feed.typingUpdates(subscription, known: known, roomsMax: 64, only: rooms, now: 200)
+        }
+        #expect(updates(only: []).rooms == [] && updates(only: []).known == known)
+        #expect(updates(only: [room]).rooms.map(\.userIDs) == [[]])
+        feed.follow(subscription, rooms: ["!other:t"])
+        #expect(updates(only: ["!other:t"]).known == known && known.count == 1)
+        #expect(updates(only: nil).known == [])
+    }
+
     @Test("A typing notification ends when the wall clock is set back")
     func typingSetBack() {
         let ahead: WallTime = 7_200_000

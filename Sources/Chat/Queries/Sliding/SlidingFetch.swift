@@ -48,12 +48,7 @@ struct SlidingFetch {
     }
 
     func compose(deferring deferred: Set<PartitionID>) throws -> SyncFetch.SyncResponse {
-        let typing = service.feed.typingUpdates(
-            base.listening.subscription,
-            known: known?.stream.typing.typists ?? [],
-            roomsMax: TypingCursor.roomsMax,
-            now: service.now()
-        )
+        let typing = base.typingUpdates(deferring: deferred)
         let activities = base.known()
         let plan = base.plan(deferring: deferred, typing, activities)
         let all = chooseAll(plan)

@@ -122,12 +122,7 @@ final class SyncFetch {
         if let sliding = sync.sliding {
             return try SlidingFetch(self, sliding.parameters, position).compose(deferring: deferred)
         }
-        let typing = service.feed.typingUpdates(
-            listening.subscription,
-            known: since?.typing.typists ?? [],
-            roomsMax: TypingCursor.roomsMax,
-            now: service.now()
-        )
+        let typing = typingUpdates(deferring: deferred)
         let known = known()
         let plan = plan(deferring: deferred, typing, known)
         var items = try accountData(plan)
@@ -176,6 +171,31 @@ final class SyncFetch {
             next: text,
             idle: hasMore ? nil : .sync(device.counts, SincePosition(next)),
             hasMessagesToDelete: !device.messages.isEmpty
+        )
+    }
+
+    /// Returns the changes of the typing state that this response can deliver. The token keeps the
+    /// state of the other rooms, so that a later response ends their notifications.
+    func typingUpdates(deferring deferred: Set<PartitionID>) -> TypingUpdates {
+        var available: Set<RoomID>?
+        if let since,
+            isAccountAhead || !deferred.isEmpty
+                || since.positions.contains(where: { $0.roomsUntil != nil })
+        {
+            let until = applied(sync.account)
+            let entries = account.memberships.filter { entry in
+                let isHeld = deferred.contains(entry.partition) || isAhead(in: entry.partition)
+                return entry.membership == .join && entry.entered <= until
+                    && (!isHeld || since.knows(entry))
+            }
+            available = Set(entries.map(\.roomID))
+        }
+        return service.feed.typingUpdates(
+            listening.subscription,
+            known: since?.typing.typists ?? [],
+            roomsMax: TypingCursor.roomsMax,
+            only: available,
+            now: service.now()
         )
     }
 
