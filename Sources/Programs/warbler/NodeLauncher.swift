@@ -52,6 +52,9 @@ final class NodeLauncher {
         }
     }
 
+    /// The file that distinguishes a launcher's directory from a user's with a similar name.
+    private static let marker = ".warbler-temporary"
+
     let directory: String
     /// The environment of the child processes. It omits the variables that configure an installed
     /// node, which would override the ports, data directory and seeds of a temporary one.
@@ -71,6 +74,7 @@ final class NodeLauncher {
             throw SetupError(cannot: "create a directory in \(parent) (\(option) selects another)")
         }
         directory = path
+        try writeFile("", to: "\(path)/\(Self.marker)", mode: 0o600)
     }
 
     private static func removeIfAbandoned(_ path: String) {
@@ -78,9 +82,9 @@ final class NodeLauncher {
         guard lock >= 0 else { return }
         defer { close(lock) }
         var status = stat()
-        // Any user can create such a name, and an empty directory may not be locked yet.
+        // Any user can create such a name, and a directory without the marker may not be locked yet.
         guard fstat(lock, &status) == 0, status.st_uid == geteuid(),
-            (try? fileNames(in: path))?.isEmpty == false, flock(lock, LOCK_EX | LOCK_NB) == 0
+            exists("\(path)/\(marker)"), flock(lock, LOCK_EX | LOCK_NB) == 0
         else { return }
         try? removeTree(path)
     }

@@ -195,5 +195,8 @@ def test_nodes_die_with_a_killed_demo_and_the_next_demo_deletes_only_its_data(co
     killed.process.kill()
     eventually(lambda: not any(map(_is_running, nodes)), "the nodes have ended")
     assert len(nodes) == 3 and killed.directory.exists()
+    video = killed.directory.parent / "warbler-demo-videos" / "first.mp4"
+    video.parent.mkdir()
+    video.touch()
     Demo(context, until="Starting")
-    assert running.directory.exists() and not killed.directory.exists()
+    assert running.directory.exists() and video.exists() and not killed.directory.exists()
