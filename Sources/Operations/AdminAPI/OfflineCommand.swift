@@ -77,7 +77,7 @@ package struct OfflineCommand {
     private func migrate(_ configuration: Configuration) throws -> Bool {
         do {
             let response = try DirectoryMigration(configuration).run(arguments.decode()) {
-                writeError("Converting \($0).")
+                writeError($0)
             }
             print(AdminReply.result(JSONValue(encoding: response)).line)
             return true

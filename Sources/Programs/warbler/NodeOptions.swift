@@ -54,6 +54,10 @@ struct NodeOptions: ParsableArguments {
                 Outcome.usage
             )
         }
+        return try Self.socketPath(in: file)
+    }
+
+    private static func socketPath(in file: String) throws -> String {
         do {
             return try Configuration.load(file: file, environment: environment())
                 .adminSocketPath
@@ -63,6 +67,15 @@ struct NodeOptions: ParsableArguments {
                 Outcome.configuration
             )
         }
+    }
+
+    /// Returns the selected node for a command on its data directory, or nil if its configuration
+    /// file is unknown. A file that `--config` does not name may belong to another node's socket.
+    func offlineNode() throws -> OfflineNode? {
+        guard let file = configurationFile else { return nil }
+        let configured = try Self.socketPath(in: file)
+        guard try config != nil || configured == socketPath() else { return nil }
+        return OfflineNode(configurationFile: file)
     }
 
     /// The environment variables that select a local node.
@@ -238,14 +251,12 @@ struct NodeOptions: ParsableArguments {
         do throws(AdminClient.Problem) {
             return try AdminClient(socketPath: path).call(request) { progress.show($0) }
         } catch .unreachable(let error) {
-            guard let file = configurationFile else {
+            guard let offline = try offlineNode() else {
                 throw outcome(of: .unreachable(error), at: path)
             }
             Terminal.note("No node is listening on \(path). Opening its data directory directly.\n")
             do throws(AdminClient.Problem) {
-                return try OfflineNode(configurationFile: file).call(request) {
-                    progress.show($0)
-                }
+                return try offline.call(request) { progress.show($0) }
             } catch {
                 throw outcome(of: error, at: path)
             }

@@ -1,4 +1,5 @@
 import AdminProtocol
+import ArgumentParser
 import Glibc
 import MatrixModel
 import Platform
@@ -29,10 +30,17 @@ struct OfflineNode {
         }
         defer { fclose(stream) }
         let response = read(stream, progress)
-        child.wait()
+        let status = child.wait()
         switch response {
         case .result(let value): return value
         case .failure(let failure): throw .refused(failure)
+        case nil where status == .exited(Outcome.configuration.rawValue):
+            throw .refused(
+                AdminFailure(
+                    code: "refused",
+                    message: "The command was not run. See the message above."
+                )
+            )
         default: throw .interrupted("warblerd exited without a result (see its message above)")
         }
     }

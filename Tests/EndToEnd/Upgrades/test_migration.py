@@ -64,9 +64,33 @@ def test_node_asks_for_the_migration_and_a_second_run_changes_nothing(context, f
     assert recorded_level(node) == 3
 
 
+@pytest.mark.parametrize("fixture", ["0.9.0", "0.10.0-15ecfe9e", "0.10.0-finalized"])
+def test_inspection_converts_no_file(context, fixture):
+    node, _ = saved_node(context, fixture)
+    before = directory_contents(node.data)
+    verify = ["log", "verify", "--config", str(node.config)]
+    refused = node.cli(*verify, check=False)
+    assert refused.returncode == 1 and "warbler migrate" in refused.stderr, refused
+    assert directory_contents(node.data) == before
+    migrate(node)
+    node.cli(*verify)
+
+
+def test_command_for_another_socket_does_not_open_the_default_data_directory(context):
+    node, _ = saved_node(context, "0.9.0")
+    before, other = directory_contents(node.data), context.node("other")
+    os.environ["WARBLER_CONFIG"] = str(node.config)
+    assert "Pass --config" in other.cli("migrate", check=False).stderr
+    assert "is unreachable" in other.cli("log", "verify", check=False).stderr
+    assert directory_contents(node.data) == before
+    node.cli("migrate")
+    assert recorded_level(node) == 2
+
+
 def test_outdated_rows_are_kept_in_a_form_that_the_node_can_open(context):
     node, expected = saved_node(context, "0.10.0-15ecfe9e")
     node.start().stop()
+    assert "state-damaged" in node.log_text()
     shutil.rmtree(node.data / "state")
     (node.data / "state-damaged").rename(node.data / "state")
     check_responses(node.start(), [record for record in expected["responses"] if record["status"] == 200])

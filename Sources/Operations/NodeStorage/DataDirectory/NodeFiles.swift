@@ -179,10 +179,9 @@ package struct NodeFiles: Sendable {
         keyRings = try NodeKeyRings(in: directory, root: root.secret, isNew: isNew)
         let peers = try PeersFile.read(keyRings.seal)
         let migration = FileAuthentication(keyRings, partitions: configuration.partitions.count)
-        try migration.setOutdatedRowsAside()
-        try migration.complete {
-            infoLog(.warning, "converting \($0) to the authenticated file format")
-        }
+        if purpose == .readOnly { try migration.checkIsComplete() }
+        try migration.setOutdatedRowsAside { infoLog(.warning, $0) }
+        try migration.complete { infoLog(.warning, $0) }
         dataKeys = try Self.dataKeys(of: keyRings.node.ring)
         encryption = .keyring(dataKeys)
         func options(_ database: RocksOptions) -> RocksOptions {

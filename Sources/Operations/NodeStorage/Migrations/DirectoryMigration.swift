@@ -30,11 +30,11 @@ package struct DirectoryMigration {
 
     /// Performs the steps that remain. A dry run takes no lock, so the node may be running.
     ///
-    /// - Parameter willConvert: Receives the path of each database before its conversion.
+    /// - Parameter report: Receives a message for the administrator at each long step.
     /// - Throws: `StartFailure` if the directory cannot be migrated now.
     package func run(
         _ request: MigrationRequest,
-        willConvert: (_ path: String) -> Void
+        report: (String) -> Void
     ) throws -> MigrationResponse {
         do { try DataDirectoryLinks.checkAreAbsent(in: directory) } catch {
             throw StartFailure(error)
@@ -64,9 +64,9 @@ package struct DirectoryMigration {
             try checkFreeSpace()
             response.needed = true
         }
-        if !needsLevel { try files?.setOutdatedRowsAside() }
+        if !needsLevel { try files?.setOutdatedRowsAside(report: report) }
         try DataDirectoryIdentity.raiseLevel(to: .lowest, in: directory)
-        try files?.complete(willConvert: willConvert)
+        try files?.complete(report: report)
         return response
     }
 

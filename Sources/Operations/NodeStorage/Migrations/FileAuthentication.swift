@@ -2,6 +2,7 @@ import Encryption
 import KeyFiles
 import KeyValue
 import MessageLog
+import Observability
 import Primitives
 import Projections
 import RocksKeyValue
@@ -28,10 +29,20 @@ struct FileAuthentication {
 
     var isComplete: Bool { keyRings.node.ring.authenticatedFiles == .all }
 
+    /// Refuses an inspection that would have to convert the files, which cannot be undone.
+    func checkIsComplete() throws {
+        guard !isComplete else { return }
+        throw StartFailure(
+            .nodeVersion,
+            "The files in \(keyRings.seal.directory) have an older format. Nothing was changed. "
+                + "Use the release that wrote them, or convert them with `warbler migrate`."
+        )
+    }
+
     /// Moves the state store aside if a development version of release 0.10.0 can have written it, so
     /// that the node rebuilds it. Those versions derived fewer rows from the same log. Call this
     /// before `complete`, for a directory that already has feature level 2.
-    func setOutdatedRowsAside() throws {
+    func setOutdatedRowsAside(report: (String) -> Void) throws {
         let path = keyRings.seal.directory + "/state"
         guard keyRings.node.ring.authenticatedFiles == .nothing, NodeFiles.exists(path) else {
             return
@@ -40,10 +51,11 @@ struct FileAuthentication {
         try NodeFiles.dataKeys(of: keyRings.node.ring).authenticateFiles(in: path)
         try DatabaseCopy.remove(path + "-damaged")
         _ = try DatabaseCopy.setAside(path, at: path + "-damaged")
+        report("The node rebuilds its state store. When it is ready, delete \(path)-damaged.")
     }
 
     /// Performs the remaining steps. The databases must be closed.
-    func complete(willConvert: (_ path: String) -> Void) throws {
+    func complete(report: (String) -> Void) throws {
         guard !isComplete else { return }
         if keyRings.node.ring.authenticatedFiles == .nothing {
             try authenticateWatermark()
@@ -52,7 +64,7 @@ struct FileAuthentication {
         }
         let keys = try NodeFiles.dataKeys(of: keyRings.node.ring)
         for path in Self.databases(in: keyRings.seal.directory) {
-            willConvert(path)
+            report("Converting \(path) to the authenticated file format.")
             try keys.authenticateFiles(in: path)
         }
         _ = try keyRings.node.change { $0.authenticating(.all) }

@@ -23,14 +23,14 @@ struct MigrateCommand: ParsableCommand {
         rotate --root`.
         """
 
-    @Flag(help: "Report whether the directory needs a migration, and change nothing.")
+    @Flag(help: "Report whether the node needs a migration in order to start, and change nothing.")
     var dryRun = false
     @Flag(help: "Migrate although other nodes are running. They must already have been migrated.")
     var ignorePeers = false
     @OptionGroup var node: NodeOptions
 
     func run() throws {
-        guard let file = node.configurationFile else {
+        guard let offline = try node.offlineNode() else {
             throw Outcome.fail(
                 "Cannot find the node's configuration file. Pass --config FILE.",
                 Outcome.usage
@@ -39,15 +39,15 @@ struct MigrateCommand: ParsableCommand {
         var request = MigrationRequest()
         (request.dryRun, request.ignorePeers) = (dryRun, ignorePeers)
         let response: MigrationResponse
-        do { response = try OfflineNode(configurationFile: file).migrate(request) } catch let
+        do { response = try offline.migrate(request) } catch let
             problem as AdminClient.Problem
         {
-            throw node.outcome(of: problem, at: file)
+            throw node.outcome(of: problem, at: offline.configurationFile)
         }
         if node.json {
             node.show(response)
         } else if !response.needed {
-            Terminal.show("The data directory needs no migration.")
+            Terminal.show("The node can start without a migration.")
         } else {
             Terminal.show(dryRun ? "The data directory needs a migration." : Self.notice)
         }
