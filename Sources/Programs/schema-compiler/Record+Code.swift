@@ -14,6 +14,9 @@ extension Record {
         if let level {
             code.add("\(access)static var introduced: FeatureLevel { \(level.code) }", from: line)
         }
+        if let impliedAccount {
+            code.add("\(access)var impliedAccount: UserID? { \(impliedAccount) }", from: line)
+        }
         if !cases.isEmpty {
             try generateUnion(into: &code, schemas)
         } else if !isExternal {

@@ -41,6 +41,8 @@ struct Record {
     let name: String
     private(set) var level: Level?
     private(set) var version: String?
+    /// The expression for the account whose existence a fact implies.
+    private(set) var impliedAccount: String?
     private(set) var options: Set<Option> = []
     private(set) var protocols: String
     private(set) var fields: [Field] = []
@@ -56,6 +58,8 @@ struct Record {
         while words.skip(";") {
             if kind != nil, words.skip("since") {
                 level = try Level(&words)
+            } else if keyword == .fact, words.skip("implies") {
+                impliedAccount = words.code(until: ";")
             } else if words.skip("version") {
                 version = try words.name("a version")
             } else if let option = Option.allCases.first(where: { words.skip($0.rawValue) }) {
@@ -65,6 +69,11 @@ struct Record {
             }
         }
         try words.expectEnd()
+        if keyword == .fact, level != nil, impliedAccount == nil {
+            throw line.error(
+                "a new fact needs `implies`, with the user whose account must exist, or nil"
+            )
+        }
         for child in line.children {
             var words = Words(child)
             if child.content.first!.isNumber {

@@ -21,7 +21,17 @@ extension Schemas {
             generateEnum("Fact", of: .fact, into: &code)
             code.add("extension Command {")
             generateEnum("Action", of: .command, into: &code)
-            code.add("}")
+            code.add("}\nextension Table {")
+            code.add(
+                "func impliedAccount(_ key: inout KeyParser, _ value: ArraySlice<UInt8>) throws -> UserID? {"
+            )
+            code.add("switch self {")
+            for table in stateTables {
+                guard let account = table.impliedAccount else { continue }
+                code.add("case .\(table.name):")
+                code.add("return \(account)", from: table.line)
+            }
+            code.add("default: return nil\n}}}")
         case "Configuration": try generateConfiguration(into: &code)
         case "AdminProtocol":
             code.add("package struct CommandCatalogue: Sendable {")

@@ -34,6 +34,7 @@ def _compile(directory, schema):
         ("union A\n    1 a\n    1 b\n", 3, "tag 1 already belongs to a"),
         ("union A\n    1 a([UInt8] as sealed)\n", 2, "`as sealed` needs a field of a fact"),
         ("fact 1 A; since three\n", 1, "expected a feature level"),
+        ("fact 1 A; since 3\n", 1, "a new fact needs `implies`"),
         ("table 1 a; since 3\n", 1, "expected `test`"),
         ("admin a.b -> C; since test\n    .read\n", 1, "expected a number"),
         ("section a: A\n    setting b: flag = true\n", 2, "describe b"),

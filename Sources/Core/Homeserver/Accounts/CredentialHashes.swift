@@ -72,3 +72,14 @@ extension RecordCredential {
         return .append([.credentialHashesSet(fact)], .done)
     }
 }
+
+extension CredentialKind {
+    /// An account link can be an invitation, and ends with its timeline.
+    var impliesAccount: Bool { self != .accountLink }
+
+    /// Returns the user in the key of a row of hashes, if the credential implies an account.
+    static func impliedAccount(inKey key: inout KeyParser) -> UserID? {
+        let kind = key.raw(1).flatMap { CredentialKind(rawValue: $0[0]) }
+        return kind?.impliesAccount == true ? key.last(as: UserID.self) : nil
+    }
+}

@@ -1,3 +1,4 @@
+package import MatrixModel
 package import Primitives
 
 /// The interface of one kind of fact: its number, its encoding and its effect on the state store.
@@ -20,6 +21,9 @@ package protocol FactPayload: Versioned {
     /// There is no default, because a forgotten rule would give back access that was revoked.
     var restoreRule: RestoreRule { get }
 
+    /// The user whose account must exist for this fact to be written. See `LostAccounts`.
+    var impliedAccount: UserID? { get }
+
     /// The ciphertexts in the fact that `Decider.encrypt` produced. The simulator checks that no
     /// two of them use the same key and nonce.
     var encryptedItems: [[UInt8]] { get }
@@ -35,6 +39,7 @@ package protocol FactPayload: Versioned {
 extension FactPayload {
     package static var introduced: FeatureLevel { .lowest }
     package var requiredLevel: FeatureLevel { Self.introduced }
+    package var impliedAccount: UserID? { nil }
     package var encryptedItems: [[UInt8]] { [] }
 
     /// Encodes the fact preceded by its kind and version, as it is stored in a log entry.
