@@ -50,23 +50,3 @@ package enum PeerLane: UInt8, Sendable, CaseIterable {
     /// Uploaded files and Raft snapshots, which are large and must not delay other traffic.
     case blobs = 4
 }
-
-extension ByteWriter {
-    /// Writes a dictionary of strings, sorted by key.
-    package mutating func texts(_ texts: [ByteString: String]) {
-        varint(texts.count)
-        for (name, text) in texts.sorted(by: { $0.key < $1.key }) {
-            string(name)
-            string(text)
-        }
-    }
-}
-
-extension ByteReader {
-    /// Reads a dictionary of at most `limit` strings.
-    package mutating func texts(limit: Int) throws(DecodeError) -> [ByteString: String] {
-        var texts: [ByteString: String] = [:]
-        for _ in 0..<(try count(limit: limit)) { texts[try string()] = try string() }
-        return texts
-    }
-}

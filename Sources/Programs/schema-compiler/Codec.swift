@@ -73,8 +73,6 @@ struct Codec {
         case .named(FieldType.bytes) where encoding ?? "sealed" == "sealed":
             return Codec(write: "writer.blob(\(value))", read: "Array(reader.blob())")
         case _ where encoding == "sealed": throw field.line.error("`as sealed` needs `[UInt8]`")
-        case .named("Int") where encoding == "u32":
-            return Codec(write: "writer.u32(UInt32(\(value)))", read: "Int(reader.u32())")
         case .named("Int"):
             guard let limit = field.limit else { throw field.line.error("an `Int` needs `max`") }
             return Codec(write: "writer.varint(\(value))", read: "reader.count(limit: \(limit))")

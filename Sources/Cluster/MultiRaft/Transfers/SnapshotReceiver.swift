@@ -109,7 +109,7 @@ struct SnapshotReceiver<Store: KeyValueStore> {
                     partition,
                     from: node.number,
                     digest: digest,
-                    part: part,
+                    part: UInt32(part),
                     requestedAt: now,
                     .request
                 )
@@ -122,7 +122,7 @@ struct SnapshotReceiver<Store: KeyValueStore> {
     // MARK: Responses
 
     mutating func take(_ response: SnapshotTransferMessage) throws {
-        let (partition, part, now) = (response.partition, response.part, node.time.monotonic())
+        let (partition, part, now) = (response.partition, Int(response.part), node.time.monotonic())
         guard let offer = downloads[partition]?.offer, offer.digest == response.digest,
             downloads[partition]?.lacks(part) == true
         else { return }

@@ -56,11 +56,12 @@ struct SnapshotSender<Store: KeyValueStore> {
             index = found.snapshot.index
             found.lastUsed = node.time.monotonic()
             served[request.digest] = found
-            if request.part == SnapshotTransferMessage.descriptionPart {
+            let part = Int(request.part)
+            if part == SnapshotTransferMessage.descriptionPart {
                 return found.snapshot.withVersion()
             }
-            guard request.part <= found.snapshot.chunks.count else { return nil }
-            return try found.store.chunk(request.part - 1, of: found.snapshot)
+            guard part <= found.snapshot.chunks.count else { return nil }
+            return try found.store.chunk(part - 1, of: found.snapshot)
         } catch {
             if error.code == .corruption {
                 node.reportCorruptSnapshot(of: request.partition, at: index, error)
