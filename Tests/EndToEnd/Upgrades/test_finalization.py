@@ -124,7 +124,7 @@ def test_every_node_must_record_the_level_and_then_refuses_the_old_release(conte
 
     b.stop()
     _await_blocker(cluster, "Node b is down")
-    assert "warbler cluster remove b" in _refusal(a, "--without-backup")
+    assert "warbler cluster replace b" in _refusal(a, "--without-backup")
     assert _recorded_levels(cluster) == [3, 3]
 
     # Node b cannot write its identity file, so the first phase remains incomplete.

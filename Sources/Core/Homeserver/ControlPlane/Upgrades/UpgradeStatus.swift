@@ -130,8 +130,8 @@ extension UpgradeStatus.Obstacle {
     package var message: String {
         switch self {
         case .down(let node):
-            "Node \(node) is down. Start it, or run `warbler cluster remove \(node)` if it is "
-                + "permanently lost."
+            "Node \(node) is down. Start it, or run `warbler cluster replace \(node) NEW` if it "
+                + "is permanently lost."
         case .unreported(let node):
             "Node \(node) has not reported its release. Wait until it has finished starting."
         case .oldRelease(let node, let version):
