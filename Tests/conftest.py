@@ -4,7 +4,7 @@ Environment variables:
     WARBLER_BIN       The directory that holds warblerd and warbler (default: .build-test).
     WARBLER_PREVIOUS_BIN  The directory that holds the programs of the previous release (default: an imitation).
     WARBLER_TIER      The tier, if Deploy/test runs the tests and has therefore selected the build.
-    WARBLER_STEADY_WORKERS  The number of workers that never wait for spare CPU time (default: all).
+    WARBLER_STEADY_WORKERS  The number of tests that run even without spare CPU time (default: all).
     WARBLER_SHARED    The directory that holds third-party test data.
     WARBLER_KEEP=1    Keep the scratch directories of failed tests.
     WARBLER_PICTURES  A directory for screenshots.
@@ -26,7 +26,7 @@ pytest.register_assert_rewrite("harness")
 from harness.context import Context, child_pids  # noqa: E402
 from harness.journal import Journal  # noqa: E402
 from harness.node import release_ports  # noqa: E402
-from harness.spare_cpu import await_spare_cpu  # noqa: E402
+from harness.spare_cpu import await_spare_cpu, release_cpu  # noqa: E402
 from harness.wire import Transport, hosts, secure_ports  # noqa: E402
 
 #: The contexts that are open now, and those of them that were open when a test failed.
@@ -114,7 +114,11 @@ def pytest_runtest_protocol():
     # The shared servers of a module use CPU time even while their worker waits.
     if not _open:
         await_spare_cpu()
-    return (yield)
+    try:
+        return (yield)
+    finally:
+        if not _open:
+            release_cpu()
 
 
 @contextmanager

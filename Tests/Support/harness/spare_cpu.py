@@ -6,6 +6,7 @@ exceed their time limits, and the heartbeats and polls of the slowed tests add t
 
 import fcntl
 import os
+import socket
 import time
 from pathlib import Path
 from statistics import mean
@@ -13,27 +14,48 @@ from statistics import mean
 _CORES = len(os.sched_getaffinity(0))
 #: A short queue keeps the cores busy between the bursts of the tests.
 _RUNNABLE_PER_CORE = 2
-#: A waiting worker already holds its next tests, which must also run on a machine that stays busy.
-_WAIT_SECONDS_MAX = 120
+#: The load is the mean of one second. The load average lags by a minute.
+_SAMPLES, _SAMPLE_SECONDS = 20, 0.05
+
+#: The steady place that this worker holds, if any.
+_places = []
 
 
 def _runnable_threads():
-    """Returns the mean number of other runnable threads in the next second. The load average lags by a minute."""
-    counts = []
-    for _ in range(20):
-        time.sleep(0.05)
-        counts.append(int(Path("/proc/loadavg").read_text().split()[3].partition("/")[0]) - 1)
-    return mean(counts)
+    return int(Path("/proc/loadavg").read_text().split()[3].partition("/")[0]) - 1
+
+
+def _take_steady_place(count):
+    """Returns whether a place was free. A place is a name of an abstract socket, which ends with its process."""
+    for number in range(count):
+        place = socket.socket(socket.AF_UNIX)
+        try:
+            place.bind(f"\0warbler-test-{os.environ['PYTEST_XDIST_TESTRUNUID']}-{number}")
+        except OSError:
+            place.close()
+        else:
+            _places.append(place)
+            return True
+    return False
 
 
 def await_spare_cpu():
-    """Waits until the machine has time for another test. Only the workers beyond the steady ones wait."""
-    worker = int(os.environ.get("PYTEST_XDIST_WORKER", "gw0").removeprefix("gw"))
-    if worker < float(os.environ.get("WARBLER_STEADY_WORKERS", "inf")):
+    """Waits for one of the places for steady tests, or until the machine has time for a further test."""
+    steady = float(os.environ.get("WARBLER_STEADY_WORKERS", "inf"))
+    if int(os.environ.get("PYTEST_XDIST_WORKER_COUNT", "0")) <= steady:
         return
     with open(__file__) as turn:
         # The workers take turns, so that each one sees the load that the previous one has added.
         fcntl.flock(turn, fcntl.LOCK_EX)
-        deadline = time.monotonic() + _WAIT_SECONDS_MAX
-        while _runnable_threads() > _RUNNABLE_PER_CORE * _CORES and time.monotonic() < deadline:
-            pass
+        counts = []
+        while not _take_steady_place(int(steady)):
+            time.sleep(_SAMPLE_SECONDS)
+            counts = [*counts, _runnable_threads()][-_SAMPLES:]
+            if len(counts) == _SAMPLES and mean(counts) <= _RUNNABLE_PER_CORE * _CORES:
+                return
+
+
+def release_cpu():
+    """Lets another test start."""
+    while _places:
+        _places.pop().close()
