@@ -12,6 +12,8 @@ from .remote_cli import PUBLIC
 TARGET = {
     **FEW,
     **provider_settings("http://localhost:9"),
+    # The provider does not exist. Without a recipient, its alert would add a room to the owner's sync.
+    "alerts": {"room_members": ["operator"]},
     "push": {"allowed_private_networks": ["127.0.0.1"]},
     "server": PUBLIC | {"mfa_required_for": "none", "refresh_token_grace_seconds": 0},
 }
