@@ -77,20 +77,14 @@ def test_concurrent_rebuilds_during_key_destruction_find_no_difference(context):
     rooms = [anna.create_room(name=f"room {number}") for number in range(4)]
 
     def rebuild(_):
-        return node.cli("rebuild", "--json", check=False)
+        return node.cli("rebuild", "--json")
 
-    compared = refused = 0
     for room in rooms:
+        # The checks share a directory, so they must take turns.
         with ThreadPoolExecutor() as pool:
             running = [pool.submit(rebuild, number) for number in range(3)]
             node.cli("keys", "shred-room", room, "--yes")
-        for done in (one.result() for one in running):
-            if done.returncode == 0:
-                compared += 1
-            else:
-                assert "already" in done.stderr, f"{done.returncode} {done.stdout}{done.stderr}"
-                refused += 1
-    assert compared >= len(rooms) and refused, f"{compared} compared, {refused} refused"
+        assert [json.loads(one.result().stdout)["differences"] for one in running] == [[], [], []]
     node.kill()
     # The next start removes the files that a killed rebuild left behind.
     leftover = node.data / "rebuild-1"
@@ -100,7 +94,6 @@ def test_concurrent_rebuilds_during_key_destruction_find_no_difference(context):
     assert not list(node.data.glob("rebuild-*")), list(node.data.iterdir())
     node.stop()
     sample.close()
-    context.note(f"{compared} compared, {refused} refused")
 
 
 def _audit_log(node):
