@@ -255,13 +255,16 @@ def test_recovery_refers_to_a_survivor_that_has_truncated_the_missing_entries(co
 def test_node_seeded_with_raft_snapshots_receives_only_the_missing_data(context):
     one = Cluster(context, 1, {"partitions": {"count": 2}, "testing": {"snapshot_log_bytes": 270_000}})
     node = one.nodes["a"]
-    anna, room = _chat(node, 1_000)
+    # These messages exceed the limit once, so no second Raft snapshot is in progress at the stop.
+    anna, room = _chat(node, 600)
     eventually(lambda: any(one["snapshot_index"] for one in data_partitions(node).values()), "a Raft snapshot is taken")
     # Another Raft snapshot after the export would truncate the entries that the new node needs.
     node.stop()
     node.settings["testing"] = {}
     node.write_config()
     anna = anna.clone(node.start().port)
+    for number in range(400):
+        anna.send(room, f"later{number}", random.randbytes(200).hex())
     key, file = context.scratch / "recovery", context.scratch / "snapshot"
     export_snapshot(node, file, key)
     anna.send(room, "last", "after the export")

@@ -160,6 +160,8 @@ def test_log_replay_reports_the_remaining_entries_until_ready(context):
     context.note(f"{max(remaining)} entries to replay, {len(remaining)} responses before the node was ready")
 
 
+# Password hashes have a low priority, so other tests would delay this one beyond the grace period.
+@pytest.mark.serial
 @pytest.mark.timeout(90)
 def test_stopping_node_finishes_running_requests_and_refuses_new_ones(context):
     # A password hash that takes seconds keeps a request in flight for that long.
