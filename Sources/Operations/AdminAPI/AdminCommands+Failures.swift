@@ -1,6 +1,6 @@
 import Accounts
 package import AdminProtocol
-import ClusterService
+package import ClusterService
 import Encryption
 import Homeserver
 import KeyValue
@@ -23,7 +23,8 @@ extension AdminFailure {
     /// Converts an error, also before the node is ready.
     ///
     /// - Parameter isCut: Whether the node cannot reach some partitions.
-    static func converting(_ error: any Error, health: Health, isCut: Bool) -> AdminFailure {
+    package static func converting(_ error: any Error, health: Health, isCut: Bool) -> AdminFailure
+    {
         switch error {
         case let failure as AdminFailure: return failure
         case ReadFailure.keyAbsent:
