@@ -269,8 +269,8 @@ let package = Package(
         effectful(
             "Operations/BackupFormat",
             [
-                "AdminProtocol", "ArgumentParser", "Blobs", "Egress", "KeyFiles", "Observability",
-                "RaftSnapshots",
+                "AdminProtocol", "ArgumentParser", "Blobs", "CISAL", "Egress", "KeyFiles",
+                "Observability", "RaftSnapshots",
             ]
         ),
         effectful(
@@ -341,6 +341,7 @@ let package = Package(
         library("CLibraries/CFido", linking: ["fido2", "crypto"]),
         library("CLibraries/CICU", linking: ["icuuc", "icui18n"]),
         library("CLibraries/CLDAP", linking: ["ldap", "lber"]),
+        library("CLibraries/CISAL", linking: ["isal"]),
         library("CLibraries/CLZ4", linking: ["lz4"]),
         library("CLibraries/CLibYAML", linking: ["yaml"]),
         library("CLibraries/CPostgres", linking: ["pq"]),

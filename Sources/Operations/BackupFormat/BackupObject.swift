@@ -18,6 +18,12 @@ package struct BackupObject: Hashable, Sendable {
         [name, BackupTarget.ObjectFile(self).secondCopy?.name].compactMap { $0 }
     }
 
+    /// The path of the parity file, or nil if the object has a second copy instead.
+    package var parityName: String? { kind == .keys ? nil : name + Parity.suffix }
+
+    /// The paths of all copies and of the parity file.
+    package var allNames: [String] { names + (parityName.map { [$0] } ?? []) }
+
     /// The size above which the object is corrupt, in bytes. Only key objects are not split at
     /// 32 MiB.
     package var bytesMax: Int { kind == .keys ? 1 << 30 : 128 << 20 }
@@ -85,7 +91,7 @@ extension BackupTarget {
     /// The memory that a frame takes in addition to its contents.
     private static let frameOverheadBytes = 64
 
-    /// Reads, verifies and decrypts the first intact copy of an object.
+    /// Reads, verifies and decrypts an object. Its second copy or its parity makes up for damage.
     ///
     /// - Throws: `ArchiveError.corrupt` if the object is missing or corrupt, and
     ///   `ArchiveError.unreachable` if the transfer failed.
@@ -122,24 +128,52 @@ extension BackupTarget {
         } catch ArchiveError.corrupt { return nil }
     }
 
-    /// Verifies all copies of an object, and replaces each damaged one with an intact one.
+    /// Verifies all copies of an object and its parity, and rewrites the damaged or missing files.
     ///
     /// - Parameter id: The ID that the target must have before anything is written.
-    /// - Returns: The names of the replaced copies, or nil if no copy is intact.
-    package func repairCopies(
+    /// - Returns: The names of the damaged files, or nil if the object is beyond repair.
+    package func repair(
+        _ object: BackupObject,
+        with credentials: ArchiveCredentials,
+        id: [UInt8]
+    ) throws -> [String]? {
+        let name = object.name
+        guard object.parityName != nil else {
+            return try repairCopies(of: object, with: credentials, id: id)
+        }
+        do {
+            let parity = try classifyingErrors(of: name) {
+                var file = try storage.open(name, bytesMax: object.bytesMax)
+                _ = try read(object, FileStream(rereading: file), with: credentials, keeping: 0)
+                let copyBytesMax = Parity.objectCopyBytesMax
+                return try Parity.encode(count: file.count, copyBytesMax: copyBytesMax) {
+                    try file.read($0)
+                }
+            }
+            return try ensureParity(parity, of: name, id: id)
+        } catch ArchiveError.corrupt {
+            let rebuilt = try rebuild(name, bytesMax: object.bytesMax) { bytes in
+                let file = try FileStream(contents: bytes)
+                return (try? read(object, file, with: credentials, keeping: 0)).map { _ in bytes }
+            }
+            guard let rebuilt else { return nil }
+            try check(id: id)
+            try storage.write(rebuilt, as: name)
+            return try [name] + ensureParity(Parity.encode(rebuilt), of: name, id: id)
+        }
+    }
+
+    private func repairCopies(
         of object: BackupObject,
         with credentials: ArchiveCredentials,
         id: [UInt8]
     ) throws -> [String]? {
         let damaged = try object.names.filter { name in
             do {
-                _ = try read(
-                    object,
-                    from: name,
-                    with: credentials,
-                    bytesMax: object.bytesMax,
-                    keeping: 0
-                )
+                _ = try classifyingErrors(of: name) {
+                    let file = try storage.open(name, bytesMax: object.bytesMax)
+                    return try read(object, file, with: credentials, keeping: 0)
+                }
                 return false
             } catch ArchiveError.corrupt { return true }
         }
@@ -153,7 +187,7 @@ extension BackupTarget {
         return damaged
     }
 
-    /// Reads the first intact copy of an object.
+    /// Reads the first intact copy of an object, or else rebuilds the object from its parity.
     private func read(
         _ object: BackupObject,
         with credentials: ArchiveCredentials,
@@ -163,50 +197,57 @@ extension BackupTarget {
         var reasons: [String] = []
         for name in object.names {
             do {
-                return try read(
-                    object,
-                    from: name,
-                    with: credentials,
-                    bytesMax: bytesMax,
-                    keeping: memoryMax
-                )
+                return try classifyingErrors(of: name) {
+                    let file = try open(object, named: name, bytesMax: bytesMax)
+                    return try read(object, file, with: credentials, keeping: memoryMax)
+                }
             } catch ArchiveError.corrupt(let reason) { reasons.append(reason) }
+        }
+        if object.parityName != nil {
+            let rebuilt = try rebuild(object.name, bytesMax: bytesMax) {
+                try? read(object, FileStream(contents: $0), with: credentials, keeping: memoryMax)
+            }
+            if let rebuilt { return rebuilt }
         }
         throw ArchiveError.corrupt(reasons.joined(separator: "; "))
     }
 
-    /// Reads one copy. The result has no frames if they take more than `memoryMax` bytes.
-    private func read(
-        _ object: BackupObject,
-        from name: String,
-        with credentials: ArchiveCredentials,
-        bytesMax: Int,
-        keeping memoryMax: Int
-    ) throws -> (contents: BackupObjectContents, isComplete: Bool) {
-        do {
-            let file = try open(object, named: name, bytesMax: bytesMax)
-            var archive = try ArchiveReader(file, as: object.signedName, with: credentials)
-            var (contents, memory) = (BackupObjectContents(byteCount: archive.count), 0)
-            while var frame = try archive.next() {
-                guard archive.canDecrypt else { continue }
-                memory += frame.count + Self.frameOverheadBytes
-                if memory <= memoryMax {
-                    contents.frames.append(frame)
-                } else {
-                    Cipher.wipe(&frame)
-                    while var kept = contents.frames.popLast() { Cipher.wipe(&kept) }
-                }
-            }
-            if let last = contents.frames.popLast() {
-                contents.summary = try BackupObjectSummary(last)
-            }
-            contents.signedMessage = archive.digest.bytes
-            return (contents, memory <= memoryMax)
-        } catch let error
+    /// Reports a failed transfer as `ArchiveError.unreachable`, and any other error as corruption.
+    private func classifyingErrors<Value>(
+        of name: String,
+        _ body: () throws -> Value
+    ) throws -> Value {
+        do { return try body() } catch let error
             where error is StorageError || (error as? SystemFailure)?.isTimeout == true
         {
             throw ArchiveError.unreachable("\(name): \(error)")
         } catch { throw ArchiveError.corrupt("\(name): \(error)") }
+    }
+
+    /// Reads one file. The result has no frames if they take more than `memoryMax` bytes.
+    private func read(
+        _ object: BackupObject,
+        _ file: consuming FileStream,
+        with credentials: ArchiveCredentials,
+        keeping memoryMax: Int
+    ) throws -> (contents: BackupObjectContents, isComplete: Bool) {
+        var archive = try ArchiveReader(file, as: object.signedName, with: credentials)
+        var (contents, memory) = (BackupObjectContents(byteCount: archive.count), 0)
+        while var frame = try archive.next() {
+            guard archive.canDecrypt else { continue }
+            memory += frame.count + Self.frameOverheadBytes
+            if memory <= memoryMax {
+                contents.frames.append(frame)
+            } else {
+                Cipher.wipe(&frame)
+                while var kept = contents.frames.popLast() { Cipher.wipe(&kept) }
+            }
+        }
+        if let last = contents.frames.popLast() {
+            contents.summary = try BackupObjectSummary(last)
+        }
+        contents.signedMessage = archive.digest.bytes
+        return (contents, memory <= memoryMax)
     }
 }
 

@@ -20,6 +20,8 @@ extension BackupReader {
     /// The number of uploaded files that the restored data refers to.
     package var fileCount: Int { files.needed.count }
     package var fileSizes: [Digest: Int] { files.needed }
+    /// The damaged files that their parity has made up for so far.
+    package var rebuiltFiles: [String] { target.rebuiltFiles }
 
     /// Copies the files of which `destination` has no intact copy yet.
     package func copyMedia(to destination: some FileDestination, width: Int) throws -> FileDamage {
@@ -85,7 +87,8 @@ extension BackupReader {
         for (file, isIntact) in zip(needed, results) where !isIntact {
             // SFTP and WebDAV show the beginning of a file whose upload has not finished.
             let mayBePending = target.isRemote && damage.missing < newest.files.waiting
-            let isMissing = listing[file.key].map { $0 < file.value && mayBePending } ?? true
+            let isMissing =
+                listing[file.key].map { $0 == 0 || $0 < file.value && mayBePending } ?? true
             if isMissing { damage.missing += 1 } else { damage.corrupt += 1 }
             damage.example = BackupTarget.name(of: file.key)
         }

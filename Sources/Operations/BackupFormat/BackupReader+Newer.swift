@@ -54,6 +54,7 @@ extension BackupReader {
         for kind in [BackupTarget.Kind.merged, .log] {
             do {
                 let all = try view.bucket.versions(in: kind.rawValue, after: start)
+                    .filter { !Files.name(of: $0.path).contains(Parity.suffix) }
                 let large = all.filter { $0.bytes > Self.smallObjectBytes }
                 try ParallelTransfers.map(all.filter { $0.bytes <= Self.smallObjectBytes }, read)
                 try ParallelTransfers.map(large, width: Self.largeTransfersMax, read)

@@ -67,16 +67,23 @@ extension BackupTarget {
         return try find()
     }
 
-    /// Returns the uploaded files in the target, with their sizes in bytes.
-    package func media() throws -> [Digest: Int] {
-        var found: [Digest: Int] = [:]
+    /// Returns the uploaded files in the target, with their sizes in bytes. A file of which only the
+    /// parity remains has the size 0.
+    package func media() throws -> [Digest: Int] { try mediaWithParity().sizes }
+
+    /// Returns the result of `media()`, and the files that have parity.
+    package func mediaWithParity() throws -> (sizes: [Digest: Int], protected: Set<Digest>) {
+        var (sizes, protected) = ([Digest: Int](), Set<Digest>())
         for (name, bytes) in try storage.files(in: Kind.media.rawValue) {
-            guard let digest = hexadecimalBytes(name), digest.count == Digest.count else {
-                continue
-            }
-            found[Digest(digest)] = bytes
+            let isParity = name.hasSuffix(Parity.suffix)
+            guard let digits = hexadecimalBytes(name.dropLast(isParity ? Parity.suffix.count : 0)),
+                digits.count == Digest.count
+            else { continue }
+            let blob = Digest(digits)
+            sizes[blob] = isParity ? sizes[blob] ?? 0 : bytes
+            if isParity { protected.insert(blob) }
         }
-        return found
+        return (sizes, protected)
     }
 
     /// Copies a file to the target. Throws a `BlobError` and stores nothing if the local copy is
@@ -85,9 +92,31 @@ extension BackupTarget {
         try put(blob, from: directory.file(blob))
     }
 
-    /// Copies an open file to the target, by default under the name that backups use.
-    package func put(_ blob: Digest, from file: BlobFile, as name: String? = nil) throws {
-        try storage.put(name ?? Self.name(of: blob)) { (draft: consuming FileDraft) in
+    /// Copies an open file to the target, and adds its parity.
+    package func put(_ blob: Digest, from file: BlobFile) throws {
+        try put(blob, from: file, as: Self.name(of: blob))
+        try storage.write(Self.parity(of: file), as: Self.name(of: blob) + Parity.suffix)
+    }
+
+    /// Stores the parity of an intact file unless the target has it. Returns its name if it was
+    /// corrupt.
+    package func ensureParity(of blob: Digest, from file: BlobFile, id: [UInt8]) throws -> [String]
+    {
+        try ensureParity(Self.parity(of: file), of: Self.name(of: blob), id: id)
+    }
+
+    private static func parity(of file: BlobFile) throws -> [UInt8] {
+        var offset = 0
+        return try Parity.encode(count: file.count, copyBytesMax: Parity.mediaCopyBytesMax) {
+            count in
+            defer { offset += count }
+            return try file.read(count, at: offset)
+        }
+    }
+
+    /// Copies an open file without parity.
+    func put(_ blob: Digest, from file: BlobFile, as name: String) throws {
+        try storage.put(name) { (draft: consuming FileDraft) in
             guard try file.digest({ try draft.append($0) }) == blob else {
                 throw BlobError(
                     .corrupt,
@@ -130,36 +159,58 @@ extension BackupTarget {
         } catch is MissingFile { return false }
     }
 
-    package func remove(_ blob: Digest) throws { try storage.remove(Self.name(of: blob)) }
+    package func remove(_ blob: Digest) throws {
+        for suffix in [Parity.suffix, ""] { try storage.remove(Self.name(of: blob) + suffix) }
+    }
+
+    /// The source of a file's chunks. It returns false if the file is missing or has the wrong size.
+    private typealias Chunks = (_ body: ([UInt8]) throws -> Void) throws -> Bool
+
+    /// Passes a stored file to `store`. If that returns nil, it passes the file that the parity gives.
+    private func fetch<Value>(
+        _ blob: Digest,
+        bytes: Int,
+        _ store: (@escaping Chunks) throws -> Value?
+    ) throws -> Value? {
+        let name = Self.name(of: blob)
+        if let value = try store({ try read(name, bytes: bytes, $0) }) { return value }
+        return try rebuild(name, bytesMax: bytes) { rebuilt in
+            try store { body in
+                try body(rebuilt)
+                return true
+            }
+        }
+    }
 
     /// Copies a file to a temporary file in `directory`, which is deleted when it is released.
-    /// Returns nil if the file is missing or corrupt in the target.
+    /// Returns nil if the file is beyond repair in the target.
     package func download(
         _ blob: Digest,
         bytes: Int,
         in directory: BlobDirectory
     ) throws -> BlobFile? {
-        let path = directory.draftPath()
-        defer { try? removeFile(path) }
-        var draft = try FileDraft(path, isDurable: false)
-        guard try read(Self.name(of: blob), bytes: bytes, { try draft.append($0) }) else {
-            return nil
+        try fetch(blob, bytes: bytes) { chunks in
+            let path = directory.draftPath()
+            defer { try? removeFile(path) }
+            var draft = try FileDraft(path, isDurable: false)
+            guard try chunks({ try draft.append($0) }) else { return nil }
+            try draft.publish()
+            let file = try BlobFile(path)
+            return try file.digest() == blob ? file : nil
         }
-        try draft.publish()
-        let file = try BlobFile(path)
-        return try file.digest() == blob ? file : nil
     }
 
-    /// Copies a file from the target. Returns false and stores nothing if the file is missing or
-    /// corrupt there.
+    /// Copies a file from the target. Returns false and stores nothing if the file is beyond repair
+    /// there.
     package func copy(_ blob: Digest, bytes: Int, to directory: BlobDirectory) throws -> Bool {
-        do {
-            var copy = try directory.copy(blob)
-            guard try read(Self.name(of: blob), bytes: bytes, { try copy.append($0) }) else {
-                return false
-            }
-            try copy.finish()
-            return true
-        } catch let error as BlobError where error.cause == .corrupt { return false }
+        let isCopied = try fetch(blob, bytes: bytes) { chunks -> Bool? in
+            do {
+                var copy = try directory.copy(blob)
+                guard try chunks({ try copy.append($0) }) else { return nil }
+                try copy.finish()
+                return true
+            } catch let error as BlobError where error.cause == .corrupt { return nil }
+        }
+        return isCopied ?? false
     }
 }

@@ -16,12 +16,14 @@ import Platform
 /// - `keys/NUMBER-TERM`: Keys, in two copies. Replaced objects are deleted after a week.
 /// - `media/SHA-256`: Encrypted uploaded files, deleted a week after they are purged.
 /// - `purged/SHA-256-TIME`: The time at which an uploaded file was purged.
+/// - `NAME-ec`: The parity of the file `NAME`, unless that file has a second copy.
 ///
 /// Files with other names are ignored.
 package struct BackupTarget: Sendable {
     package let storage: any BackupStorage
     /// The downloads through which objects are read, or nil to read them directly.
     var downloads: ObjectDownloads?
+    let rebuiltNames = Shared<Set<String>>([])
 
     /// The number of manifests that are never deleted.
     package static let retainedManifests = 16
@@ -157,12 +159,18 @@ package struct BackupTarget: Sendable {
     /// - Parameter withUnfinished: Whether to include the empty files of a remote. SFTP and WebDAV
     ///   show such a file during an upload, and keep it if the writer crashes.
     func manifestNames(withUnfinished: Bool = false) throws -> [String] {
+        let names = try manifestFiles(withUnfinished: withUnfinished).map(\.manifest)
+        return Set(names).sorted()
+    }
+
+    /// Lists the manifests and their parity files. Either one is enough to read a manifest.
+    private func manifestFiles(withUnfinished: Bool) throws -> [(name: String, manifest: String)] {
         try storage.files(in: Kind.manifests.rawValue).compactMap { name, bytes in
             guard bytes > 0 || !isRemote || withUnfinished else { return nil }
             let numbers = name.split(separator: "-").compactMap { UInt64($0) }
-            guard numbers.count == 2, numbers.map(Self.padded).joined(separator: "-") == name
-            else { return nil }
-            return "\(Kind.manifests)/\(name)"
+            let own = numbers.map(Self.padded).joined(separator: "-")
+            guard numbers.count == 2, [own, own + Parity.suffix].contains(name) else { return nil }
+            return ("\(Kind.manifests)/\(name)", "\(Kind.manifests)/\(own)")
         }
     }
 
@@ -175,11 +183,20 @@ package struct BackupTarget: Sendable {
     ) throws
         -> BackupManifest?
     {
-        guard let bytes = try storage.read(name) else { return nil }
-        try BackupManifest.checkVersion(of: bytes)
-        return try BackupManifest(bytes, signedBy: signer)
+        func decode(_ bytes: [UInt8]) throws -> BackupManifest {
+            try BackupManifest.checkVersion(of: bytes)
+            return try BackupManifest(bytes, signedBy: signer)
+        }
+        let bytes = try storage.read(name)
+        let stored = Result { try bytes.map(decode) }
+        guard (try? stored.get()) == nil, name != Self.manifestCopy else { return try stored.get() }
+        let bytesMax = DirectoryStorage.smallBytesMax
+        return try rebuild(name, bytesMax: bytesMax) { try? decode($0) } ?? stored.get()
     }
 
+    /// Writes a manifest twice, because damage to one file would otherwise lose the newest data.
+    ///
+    /// - Parameter withCopy: Whether the second file is `manifest-copy` instead of a parity file.
     package func write(
         _ manifest: BackupManifest,
         signedBy signer: BackupSigner,
@@ -187,8 +204,8 @@ package struct BackupTarget: Sendable {
     ) throws {
         let bytes = try manifest.signed(by: signer)
         try storage.write(bytes, as: Self.name(of: manifest))
-        // Without the copy, damage to one file would lose the newest data.
-        if withCopy { try storage.write(bytes, as: Self.manifestCopy) }
+        guard !withCopy else { return try storage.write(bytes, as: Self.manifestCopy) }
+        try storage.write(Parity.encode(bytes), as: Self.name(of: manifest) + Parity.suffix)
     }
 
     /// Returns the names of the manifests that can be deleted.
@@ -198,15 +215,18 @@ package struct BackupTarget: Sendable {
         let term = BackupManifest.firstTerm(of: onlyOwnEra ? newest.era : 0)
         // Planted files with later names must not displace the real manifests.
         let (first, last) = ("\(Kind.manifests)/\(Self.padded(term))", Self.name(of: newest))
-        return try manifestNames(withUnfinished: true).filter { first <= $0 && $0 <= last }
-            .dropLast(Self.retainedManifests)
+        let files = try manifestFiles(withUnfinished: true)
+            .filter { first <= $0.manifest && $0.manifest <= last }
+        let kept = Set(files.map(\.manifest)).sorted().suffix(Self.retainedManifests)
+        return files.filter { !kept.contains($0.manifest) }.map(\.name)
     }
 
-    /// A file whose name is that of an object.
+    /// A file whose name is that of an object or of its parity.
     package struct ObjectFile: Hashable, Sendable {
         package let kind: Kind
         package let number: UInt64
         package let term: UInt64
+        private(set) var isParity = false
 
         init(kind: Kind, number: UInt64, term: UInt64) {
             self.kind = kind
@@ -218,7 +238,15 @@ package struct BackupTarget: Sendable {
             self.init(kind: object.kind, number: object.number, term: object.writer.term)
         }
 
-        package var name: String { BackupTarget.object(kind, number, term: term) }
+        package var name: String {
+            BackupTarget.object(kind, number, term: term) + (isParity ? Parity.suffix : "")
+        }
+
+        var parity: ObjectFile {
+            var file = self
+            file.isParity = true
+            return file
+        }
 
         /// The second copy, which only a key object has. Its name is that of an abandoned object of
         /// the previous era.
@@ -235,7 +263,7 @@ package struct BackupTarget: Sendable {
             let numbers = name.split(separator: "-").compactMap { UInt64($0) }
             guard numbers.count == 2 else { return nil }
             let file = ObjectFile(kind: kind, number: numbers[0], term: numbers[1])
-            return file.name == "\(kind)/\(name)" ? file : nil
+            return [file, file.parity].first { $0.name == "\(kind)/\(name)" }
         }
     }
 
@@ -247,7 +275,9 @@ package struct BackupTarget: Sendable {
         by manifest: BackupManifest,
         hasUnfinishedBase: Bool = false
     ) throws -> [ObjectFile] {
-        let listed = manifest.objects.map(ObjectFile.init)
+        let listed =
+            manifest.objects.map(ObjectFile.init)
+            + manifest.restorableObjects.map { ObjectFile($0).parity }
         let base = manifest.bases.last?.chain ?? BackupChain(.base)
         return try [manifest.keys, base, manifest.merged, manifest.log].flatMap {
             chain -> [ObjectFile] in
@@ -270,7 +300,8 @@ package struct BackupTarget: Sendable {
         )
         var sum = 0
         for (name, bytes) in try storage.files(in: Kind.base.rawValue)
-        where !listed.contains(ByteString("\(Kind.base)/\(name)")) {
+        where !listed.contains(ByteString("\(Kind.base)/\(name)")) && !name.hasSuffix(Parity.suffix)
+        {
             sum += min(bytes, Int.max - sum)
         }
         return sum

@@ -86,7 +86,7 @@ package struct BaseBackupProgress: Hashable, Sendable {
         let chain = uploaded.chain
         guard chain.count > 0 else { return true }
         return try target.objectFiles(.base).count {
-            chain.object($0.number)?.writer.term == $0.term
+            !$0.isParity && chain.object($0.number)?.writer.term == $0.term
         } == chain.count
     }
 }

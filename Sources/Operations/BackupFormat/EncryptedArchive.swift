@@ -158,6 +158,13 @@ package struct ArchiveWriter: ~Copyable {
         var digest: Encryption.Digest
         var frames: UInt64 = 0
         var failure: (any Error)?
+        /// The whole file so far, if the caller needs it.
+        let copy: Shared<[UInt8]>?
+
+        mutating func append(_ bytes: [UInt8]) throws {
+            try file?.append(bytes)
+            copy?.withLock { $0 += bytes }
+        }
     }
 
     /// The state that the background queue uses to encrypt and write frames.
@@ -165,9 +172,14 @@ package struct ArchiveWriter: ~Copyable {
         let content: SecretKey
         let state: Mutex<State>
 
-        init(_ file: consuming FileDraft, _ digest: Encryption.Digest, _ content: SecretKey) {
+        init(
+            _ file: consuming FileDraft,
+            _ digest: Encryption.Digest,
+            _ content: SecretKey,
+            copy: Shared<[UInt8]>?
+        ) {
             self.content = content
-            state = Mutex(State(file: file, digest: digest))
+            state = Mutex(State(file: file, digest: digest, copy: copy))
         }
 
         func write(_ pending: PendingFrame, isLast: Bool) {
@@ -184,8 +196,8 @@ package struct ArchiveWriter: ~Copyable {
                 var prefix = ByteWriter(reserving: 4)
                 prefix.u32(UInt32(sealed.count) | (isLast ? ArchiveFormat.lastFlag : 0))
                 do {
-                    try state.file?.append(prefix.bytes)
-                    try state.file?.append(sealed)
+                    try state.append(prefix.bytes)
+                    try state.append(sealed)
                 } catch { state.failure = error }
                 state.digest = Digest(
                     of: (state.digest.bytes + prefix.bytes)[...],
@@ -225,12 +237,15 @@ package struct ArchiveWriter: ~Copyable {
     }
 
     /// Writes the header to an empty draft.
+    ///
+    /// - Parameter copy: Receives all bytes of the file.
     package init(
         _ draft: consuming FileDraft,
         as name: String = "",
         for recipient: RecoveryRecipient,
         and servers: SecretKey? = nil,
-        signedBy signer: BackupSigner
+        signedBy signer: BackupSigner,
+        copy: Shared<[UInt8]>? = nil
     ) throws {
         let prefix = ArchiveFormat.prefix(recipient)
         let sender = try HPKE.Sender(
@@ -244,7 +259,9 @@ package struct ArchiveWriter: ~Copyable {
         header.append(UInt8(shared.count))
         header += shared
         try draft.append(header)
-        encryptor = FrameEncryptor(draft, ArchiveFormat.digest(of: header, as: name), content)
+        copy?.withLock { [header] in $0 = header }
+        let digest = ArchiveFormat.digest(of: header, as: name)
+        encryptor = FrameEncryptor(draft, digest, content, copy: copy)
         count = header.count
         self.signer = signer
     }
@@ -270,10 +287,10 @@ package struct ArchiveWriter: ~Copyable {
         let signer = signer
         return try encryptor.state.withLock { state in
             if let failure = state.failure { throw failure }
-            guard var file = state.file.take() else {
+            try state.append(signer.signature(of: state.digest.bytes))
+            guard let file = state.file.take() else {
                 preconditionFailure("the archive was finished twice")
             }
-            try file.append(signer.signature(of: state.digest.bytes))
             try file.publish()
             return state.digest
         }

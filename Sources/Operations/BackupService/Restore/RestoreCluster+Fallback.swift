@@ -176,6 +176,12 @@ extension RestoreCluster {
                 """
             )
         }
+        if case let rebuilt = reader.rebuiltFiles, !rebuilt.isEmpty {
+            writeError(
+                "Note: these damaged files in \(name) were rebuilt from their parity, without any "
+                    + "loss: \(rebuilt.prefix(10).joined(separator: " "))"
+            )
+        }
         let loss = reader.loss.isEmpty ? [] : reader.loss.paragraphs
         for line in loss { writeError("Warning: \(line)") }
         return .object(

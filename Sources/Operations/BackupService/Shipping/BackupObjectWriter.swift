@@ -91,20 +91,23 @@ struct BackupObjectWriter: Sendable {
         .init(starts: starts, ends: written.ends, clock: written.isComplete ? cut.clock : .zero)
     }
 
-    /// Writes an object and returns the size of the items that `body` wrote, in bytes.
+    /// Writes an object and its parity. Returns the size of the items that `body` wrote, in bytes.
     @discardableResult
     private func write(
         _ object: BackupObject,
         as name: String? = nil,
         _ body: (inout ArchiveWriter) throws -> BackupObjectSummary
     ) throws -> UInt64 {
-        try target.storage.put(name ?? object.name) { (draft: consuming FileDraft) in
+        let copy = object.parityName.map { _ in Shared<[UInt8]>([]) }
+        let byteCount = try target.storage.put(name ?? object.name) {
+            (draft: consuming FileDraft) in
             var archive = try ArchiveWriter(
                 draft,
                 as: object.signedName,
                 for: recipient,
                 and: object.kind == .keys ? nil : keys.recordsKey,
-                signedBy: keys.signer
+                signedBy: keys.signer,
+                copy: copy
             )
             let header = archive.count
             let summary = try body(&archive)
@@ -112,5 +115,9 @@ struct BackupObjectWriter: Sendable {
             try archive.finish(summary.encoded)
             return byteCount
         }
+        if let name = object.parityName, let copy {
+            try target.storage.write(Parity.encode(copy.withLock { $0 }), as: name)
+        }
+        return byteCount
     }
 }

@@ -1,4 +1,5 @@
 import BackupFormat
+import Blobs
 import ClusterService
 import Dispatch
 import Encryption
@@ -11,8 +12,8 @@ import Projections
 import Synchronization
 
 /// The background check of one backup target. It lists the target to find missing files, and reads
-/// every file in turn to find corrupt ones. It replaces a damaged copy of a key object with the
-/// other copy. The shipper repairs all other damage.
+/// every file in turn to find corrupt ones. It repairs an object from its parity or its second copy,
+/// and adds missing parity. The shipper repairs all other damage.
 ///
 /// `@unchecked Sendable`: apart from the atomic flags and `findings`, mutable state is accessed
 /// only on the queue.
@@ -27,6 +28,7 @@ final class TargetCheck: @unchecked Sendable {
     private static let requestBytes = 16 << 10
     /// The idle time that the check may make up for at once, in milliseconds.
     private static let burstMilliseconds: UInt64 = 4_000
+    private static let parityTransfersMax = 4
 
     /// The files that the target should contain.
     struct Expected: Sendable {
@@ -44,9 +46,9 @@ final class TargetCheck: @unchecked Sendable {
         var blobs: Set<StoredBlob> = []
         /// Whether a manifest or the list of destroyed keys appears to be damaged.
         var hasSmallFile = false
-        /// The damaged copies of key objects that have been replaced.
+        /// The damaged files that the check has replaced.
         var repairedCopies: [String] = []
-        /// Whether any key object has been copied.
+        /// Whether the check may have written the copy or the parity of an expired object.
         var hasCopied = false
     }
 
@@ -116,7 +118,10 @@ final class TargetCheck: @unchecked Sendable {
     }
 
     /// Finds the missing files and plans the rest of the pass.
-    private func list(_ expected: Expected, _ checkNotStopped: () throws -> Void) throws {
+    private func list(
+        _ expected: Expected,
+        _ checkNotStopped: @escaping @Sendable () throws -> Void
+    ) throws {
         listAt = MonotonicTime.now.adding(milliseconds: periodMilliseconds / Self.listingsPerPeriod)
         let (manifest, keys) = (expected.manifest, try source.backupKeys)
         if try !target.damagedManifests(
@@ -128,7 +133,7 @@ final class TargetCheck: @unchecked Sendable {
         {
             findings.withLock { $0.hasSmallFile = true }
         }
-        let listed = Set(manifest.restorableObjects.flatMap(\.names).map { ByteString($0) })
+        let listed = Set(manifest.restorableObjects.flatMap(\.allNames).map { ByteString($0) })
         var sizes: [ByteString: Int] = [:]
         for kind in [BackupTarget.Kind.base, .merged, .log, .keys] {
             for (name, bytes) in try target.storage.files(in: kind.rawValue) {
@@ -139,22 +144,25 @@ final class TargetCheck: @unchecked Sendable {
         var files: [(name: String, bytes: Int, file: File)] = []
         let credentials = keys.checkCredentials(for: manifest)
         for object in manifest.restorableObjects where !manifest.check.isLost(object) {
-            let found = object.names.compactMap { sizes[ByteString($0)] }.filter {
+            let found = object.allNames.compactMap { sizes[ByteString($0)] }.filter {
                 $0 <= object.bytesMax
             }
-            if found.count == object.names.count {
+            if found.count == object.allNames.count {
                 files.append((object.name, found.reduce(Self.requestBytes, +), .object(object)))
                 continue
             }
             try checkNotStopped()
-            // An object that the first release wrote has no second copy.
+            // A key object that the first release wrote has no second copy.
             let isDamage =
-                object.number >= manifest.keys.first || sizes[ByteString(object.name)] == nil
+                object.kind != .keys || object.number >= manifest.keys.first
+                || sizes[ByteString(object.name)] == nil
             if try found.isEmpty || !verify(object, with: credentials(object), isDamage: isDamage) {
                 report(.object(object))
             }
+            findings.withLock { $0.hasCopied = true }
         }
-        let listing = try target.media()
+        let (listing, protected) = try target.mediaWithParity()
+        var unprotected: [StoredBlob] = []
         for (partition, end) in expected.mediaEnds {
             try checkNotStopped()
             try source.node.readBlobChanges(of: partition) { changes, last in
@@ -168,6 +176,7 @@ final class TargetCheck: @unchecked Sendable {
                         report(.blob(file))
                         continue
                     }
+                    if !protected.contains(blob) { unprotected.append(file) }
                     files.append(
                         (BackupTarget.name(of: blob), file.bytes + Self.requestBytes, .blob(file))
                     )
@@ -179,6 +188,17 @@ final class TargetCheck: @unchecked Sendable {
         let position = findings.withLock { $0.position }
         unread = files.filter { $0.name > position }.sorted { $0.name > $1.name }
         if unread.isEmpty { endPass() }
+        try ParallelTransfers.map(unprotected, width: Self.parityTransfersMax) { [self] file in
+            try checkNotStopped()
+            try ensureParity(of: file)
+        }
+    }
+
+    /// Writes the parity of an uploaded file if it is missing or corrupt.
+    private func ensureParity(of file: StoredBlob) throws {
+        guard let copy = try source.intactCopy(of: file) else { return }
+        let damaged = try target.ensureParity(of: file.blob, from: copy, id: id)
+        findings.withLock { $0.repairedCopies += damaged }
     }
 
     /// Reads files at the pace that spreads a pass over the period.
@@ -199,11 +219,15 @@ final class TargetCheck: @unchecked Sendable {
                 case .blob(let file): try target.isIntact(file.blob, bytes: file.bytes)
                 }
             if !isIntact { report(file) }
+            // The check must not download the whole media store every day.
+            if isIntact, case .blob(let file) = file, source.media.has(file.blob) {
+                try ensureParity(of: file)
+            }
             if unread.isEmpty { endPass() }
         }
     }
 
-    /// Returns whether an object has an intact copy, and replaces a damaged copy with that one.
+    /// Returns whether an object is intact or has been repaired.
     ///
     /// - Parameter isDamage: Whether a replaced copy is reported.
     private func verify(
@@ -211,7 +235,7 @@ final class TargetCheck: @unchecked Sendable {
         with credentials: ArchiveCredentials,
         isDamage: Bool = true
     ) throws -> Bool {
-        guard let replaced = try target.repairCopies(of: object, with: credentials, id: id) else {
+        guard let replaced = try target.repair(object, with: credentials, id: id) else {
             return false
         }
         findings.withLock { found in

@@ -58,7 +58,7 @@ extension TargetShipper {
         if found.hasSmallFile { try repairSmallFiles(in: target, manifest) }
         noteDamage(media.uploadAgain(found.blobs).map(BackupTarget.name(of:)))
         noteDamage(found.repairedCopies)
-        // A key set may have expired while the check copied it.
+        // An object may have expired while the check repaired it.
         if found.hasCopied { needsListing = true }
         if !found.objects.isEmpty {
             let suspects = manifest.restorableObjects.filter(found.objects.contains)

@@ -171,6 +171,12 @@ struct BackupVerify: ParsableCommand {
                     + "are corrupt, for example \(files.example ?? "")"
             )
         }
+        if case let rebuilt = reader.rebuiltFiles, !rebuilt.isEmpty {
+            problems.append(
+                "a restore loses nothing, but must rebuild these damaged files from their parity: "
+                    + rebuilt.prefix(10).joined(separator: " ")
+            )
+        }
         guard problems.isEmpty else { throw ArchiveError.corrupt(problems.joined(separator: "; ")) }
         return .object(
             (summary.members ?? []) + [

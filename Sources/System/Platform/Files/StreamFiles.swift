@@ -160,6 +160,20 @@ package struct FileStream: ~Copyable, Sendable {
         self.timeLimit = timeLimit
     }
 
+    /// Reads an open file again from its start.
+    package init(rereading other: borrowing FileStream) {
+        shared = other.shared
+        count = other.count
+        timeLimit = other.timeLimit
+    }
+
+    /// Reads from a file in memory.
+    package init(contents: [UInt8]) throws(SystemFailure) {
+        let file = try makeMemoryFile(contents)
+        defer { close(file) }
+        try self.init("/proc/self/fd/\(file)")
+    }
+
     /// Reads the next `limit` bytes, or fewer at the end of the file.
     package mutating func read(_ limit: Int) throws(SystemFailure) -> [UInt8] {
         if readAhead.count < limit {
