@@ -10,9 +10,23 @@ import RaftSnapshots
 package enum DamageTolerance: Sendable {
     /// Any missing or corrupt object is an error.
     case strict
-    /// Log entries and keys may be missing, and a pinned base backup may replace a damaged one. The
-    /// reader records this as a `BackupLoss`.
+    /// Log entries, keys and parts of the base backup may be missing, and a pinned base backup may
+    /// replace a damaged one. The reader records this as a `BackupLoss`.
     case dataLoss
+
+    /// Returns the plan of a restore. It has a damaged base backup only if no other one will do.
+    func plan(
+        _ last: BackupManifest,
+        at time: HybridTimestamp?,
+        avoiding damaged: Set<BackupObject>,
+        before keysTime: WallTime? = nil
+    ) throws -> BackupReadPlan {
+        do {
+            return try BackupReadPlan(last, at: time, avoiding: damaged, before: keysTime)
+        } catch ArchiveError.corrupt where self == .dataLoss {
+            return try BackupReadPlan(last, at: time, before: keysTime)
+        }
+    }
 }
 
 /// The error for a missing or corrupt object in a backup.
@@ -30,6 +44,8 @@ package struct BackupLoss: Sendable {
         var start: HybridTimestamp
         /// The end of the period, or nil if it extends to the end of the backup.
         var end: HybridTimestamp?
+        /// Whether the base backup is damaged, so that a start of zero means the whole history.
+        var isInBase = false
     }
 
     /// The keys that were collected from the intact key objects.
@@ -105,7 +121,8 @@ package struct BackupLoss: Sendable {
         for gap in gaps.prefix(Self.listedMax) {
             let count = gap.counts.values.reduce(0, +)
             let end = gap.end.map { readableUTC($0.wallTime) } ?? "the end of the backup"
-            let start = gap.start > .zero ? readableUTC(gap.start.wallTime) : "the base backup"
+            let origin = gap.isInBase ? "the creation of the server" : "the base backup"
+            let start = gap.start > .zero ? readableUTC(gap.start.wallTime) : origin
             let names = gap.counts.keys.sorted().map(\.description).joined(separator: ", ")
             lines.append(
                 "Lost: \(count > 0 ? "\(count)" : "any") log entries between \(start) and \(end), "
@@ -118,6 +135,9 @@ package struct BackupLoss: Sendable {
                     + "entries are lost. All users whose accounts are in these partitions are "
                     + "signed out, and their one-time keys are voided."
             )
+        }
+        if gaps.contains(where: \.isInBase) {
+            lines.append("The rooms and accounts that these entries created are lost too.")
         }
         if partitions.contains(.control) {
             lines.append(

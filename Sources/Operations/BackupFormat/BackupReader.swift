@@ -1,8 +1,9 @@
 import Encryption
 package import Homeserver
 import MessageLog
-package import Primitives
+import RaftSnapshots
 import Platform
+package import Primitives
 
 /// A restore source that reads a backup target: the keys, one base backup, and the log objects
 /// after that base backup.
@@ -52,6 +53,10 @@ package struct BackupReader: RestoreSource {
     private let damagedBases: Set<BackupObject>
     /// Whether an older base backup is read because the best one is damaged.
     private var isFallback = false
+    /// Whether a damaged base backup is read, because no intact one covers the restore point.
+    private let salvagesBase: Bool
+    /// The partitions whose Raft snapshots are incomplete in that base backup, once they are known.
+    private var brokenSnapshots: Set<PartitionID>?
     /// The data that was passed. It is valid only after all items have been read.
     package internal(set) var loss = BackupLoss()
     /// The keys that replace the key objects if any of these is damaged.
@@ -92,7 +97,7 @@ package struct BackupReader: RestoreSource {
             throw ArchiveError.unrecognized("the target contains no backup")
         }
         let clock = pointInTime.map { HybridTimestamp($0, counter: .max) }
-        let plan = try BackupReadPlan(last, at: clock, avoiding: damaged, before: keysTime)
+        let plan = try tolerance.plan(last, at: clock, avoiding: damaged, before: keysTime)
         if case .recovery(let key) = credentials.key,
             try key.recipient.fingerprint != last.recipient
         {
@@ -152,6 +157,7 @@ package struct BackupReader: RestoreSource {
         self.pointInTime = pointInTime
         self.tolerance = tolerance
         self.damagedBases = damagedBases
+        salvagesBase = !damagedBases.isDisjoint(with: plan.objects)
         objects = plan.objects + plan.laterObjects
         planCount = plan.objects.count
         files = BackupFiles(until: pointInTime)
@@ -199,7 +205,7 @@ package struct BackupReader: RestoreSource {
 
     package func laterHistory() throws -> BackupReader? {
         guard isSuperseded || plan.isInterruptedLater else { return nil }
-        return makeReader(for: try BackupReadPlan(last, at: nil, avoiding: damagedBases))
+        return makeReader(for: try tolerance.plan(last, at: nil, avoiding: damagedBases))
     }
 
     package func reopened() -> BackupReader? { makeReader(for: plan) }
@@ -243,6 +249,11 @@ package struct BackupReader: RestoreSource {
                         at: nil,
                         "the backup does not contain all log entries that its manifest lists"
                     )
+                    // Every partition needs a log, even if nothing of it remains.
+                    if salvagesBase {
+                        gapFiller.ends = newest.ends
+                        continue
+                    }
                 }
                 isReadingLaterHistory = true
             }
@@ -251,16 +262,18 @@ package struct BackupReader: RestoreSource {
         }
     }
 
-    /// Loads the frames of the next object, or skips a damaged log object if the tolerance allows.
+    /// Loads the frames of the next object, or skips a damaged one if the tolerance allows.
     private mutating func openNextObject() throws {
         let (index, object) = (position, objects[position])
         let opened = prefetched.take() ?? openInBackground(index)
         (name, position) = (object.name, index + 1)
         let isLog = object.kind == .merged || object.kind == .log
+        let isSalvaged = salvagesBase && object.kind == .base
+        if isSalvaged, brokenSnapshots == nil { brokenSnapshots = try findBrokenSnapshots() }
         let contents: BackupObjectContents
         do {
             contents = try opened.value()
-        } catch let damage as DamagedObject where isLog && tolerance == .dataLoss {
+        } catch let damage as DamagedObject where isSalvaged || isLog && tolerance == .dataLoss {
             loss.causes.append(damage.description)
             // The positions of the next object show the gap, except in a later timeline.
             guard isReadingLaterHistory else { return }
@@ -302,7 +315,9 @@ package struct BackupReader: RestoreSource {
         var gap = BackupLoss.Gap(counts: [:], start: completeUntil, end: time)
         for (partition, end) in ends where end > order.ends[partition] ?? .zero {
             gap.counts[partition] = end.raw - (order.ends[partition] ?? .zero).raw
+            if salvagesBase { gap.start = min(gap.start, gapFiller.lastClock(of: partition)) }
         }
+        gap.isInBase = salvagesBase
         guard tolerance == .dataLoss, !gap.counts.isEmpty else {
             throw ArchiveError.corrupt(reason)
         }
@@ -338,9 +353,48 @@ package struct BackupReader: RestoreSource {
             do { written = try SnapshotItem(frame) } catch {
                 throw ArchiveError.corrupt("\(name): \(error)")
             }
+            switch written {
+            case .raftSnapshot(let snapshot)
+            where brokenSnapshots?.contains(snapshot.partition) == true:
+                continue
+            case .raftSnapshotChunk(let partition, _, _)
+            where brokenSnapshots?.contains(partition) == true:
+                continue
+            case .records(let partition, let entries) where salvagesBase && !isReadingLaterHistory:
+                guard let first = entries.first, first.index > (order.ends[partition] ?? .zero).next
+                else { break }
+                gapFiller.ends = [partition: first.index.previous]
+                try passGap(
+                    upTo: gapFiller.ends,
+                    at: first.clock,
+                    "\(name): log entries are missing"
+                )
+                frames.append(frame)
+                return try nextItem()
+            default: break
+            }
             if let item = try accept(written) { return item }
         }
         return nil
+    }
+
+    /// Reads the base backup, and returns the partitions whose Raft snapshots lack a part.
+    private func findBrokenSnapshots() throws -> Set<PartitionID> {
+        var missingChunks: [PartitionID: Int] = [:]
+        for object in target.downloading(plan.objects.filter { $0.kind == .base }) {
+            do {
+                for frame in try get(object).frames {
+                    switch try SnapshotItem(frame) {
+                    case .raftSnapshot(let snapshot):
+                        missingChunks[snapshot.partition, default: 0] += snapshot.chunks.count
+                    case .raftSnapshotChunk(let partition, _, _):
+                        missingChunks[partition, default: 0] -= 1
+                    default: break
+                    }
+                }
+            } catch is DamagedObject { continue }
+        }
+        return Set(missingChunks.filter { $0.value != 0 }.keys)
     }
 
     /// Validates an item and returns what is to be restored of it.

@@ -20,6 +20,9 @@ struct GapFiller {
         }
     }
 
+    /// Returns the timestamp of a partition's last item, or zero if it has none.
+    func lastClock(of partition: PartitionID) -> HybridTimestamp { last[partition]?.clock ?? .zero }
+
     /// Returns the next empty entries, or nil if `reached` has passed all lost entries.
     mutating func next(after reached: [PartitionID: LogIndex]) -> SnapshotItem? {
         guard let (partition, end) = ends.first(where: { $1 > reached[$0] ?? .zero }) else {

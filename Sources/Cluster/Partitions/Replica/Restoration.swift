@@ -45,6 +45,17 @@ package struct Restoration: Sendable {
         return MessageLog.begin(partition, as: replica, in: store, settings: settings, into: &batch)
     }
 
+    /// Returns the replacement of a log's lost first entry, which must name the replica group.
+    package func firstEntry(replacing lost: LogEntry) -> LogEntry {
+        LogEntry(
+            term: lost.term,
+            index: lost.index,
+            kind: .timelineStarted,
+            clock: lost.clock,
+            body: TimelineBegun(group, outboxAbove: 0, keysAbove: 0).encoded
+        )
+    }
+
     /// Begins the new timeline after the snapshot's last entry.
     ///
     /// - Parameter facts: The changes that take effect in the new timeline.

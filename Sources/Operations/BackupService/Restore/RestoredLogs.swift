@@ -226,7 +226,7 @@ struct RestoredLogs {
     {
         guard !entries.isEmpty else { return }
         var log = logs[partition] ?? restoration.begin(partition, in: store, into: &batch)
-        try log.append(entries.map(Self.withoutLosses), into: &batch)
+        try log.append(entries.map(withoutLosses), into: &batch)
         logs[partition] = log
         records += UInt64(entries.count)
     }
@@ -277,8 +277,9 @@ struct RestoredLogs {
 
     /// Replaces a lost or compacted entry with an empty entry, which has the same effect when
     /// applied.
-    private static func withoutLosses(_ entry: LogEntry) -> LogEntry {
+    private func withoutLosses(_ entry: LogEntry) -> LogEntry {
         guard entry.isBlank else { return entry }
+        guard entry.index > LogIndex(1) else { return restoration.firstEntry(replacing: entry) }
         return LogEntry(term: entry.term, index: entry.index, clock: entry.clock, body: [])
     }
 

@@ -36,6 +36,8 @@ package struct SnapshotSource: Sendable {
     }
 
     private static let chunkBytes = 1 << 20
+    /// The size up to which an object holds several partitions. It leaves room for the summary.
+    private static let sharedObjectBytesMax = Parity.objectCopyBytesMax * 7 / 8
     static let keyBatchSize = 4_096
 
     /// The backup keys of the current server key generations.
@@ -263,6 +265,14 @@ package struct SnapshotSource: Sendable {
         let header = archive.count
         let begun = written.partial.map { [$0.snapshot.partition] } ?? []
         for partition in begun + cut.partitions where written.isComplete {
+            // The loss of an object must affect only one partition, unless its parity is a copy.
+            if bytesMax < .max, archive.count > header,
+                case let rest = sizeOfStart(of: partition, in: cut, after: written.ends[partition]),
+                rest > 0, archive.count + rest > Self.sharedObjectBytesMax
+            {
+                written.isComplete = false
+                return written
+            }
             if written.ends[partition] == nil,
                 var chunks = try written.partial.take() ?? snapshot(of: partition, in: cut)
             {
@@ -289,6 +299,21 @@ package struct SnapshotSource: Sendable {
             try writeEntries(of: partition, cut, &written, &archive, bytesMax, progress)
         }
         return written
+    }
+
+    /// Returns the size of a partition's unwritten items, or a size above `sharedObjectBytesMax`.
+    private func sizeOfStart(
+        of partition: PartitionID,
+        in cut: LogCut<RocksView>,
+        after last: LogIndex?
+    ) -> Int {
+        // The caller meets the same errors when it writes the items.
+        let snapshot = last == nil ? try? cut.snapshot(of: partition) : nil
+        let start = last ?? snapshot?.index ?? .zero
+        let entries =
+            (try? cut.entries(of: partition, after: start, maxBytes: Self.chunkBytes)) ?? []
+        let size = entries.isEmpty ? 0 : SnapshotItem.records(partition, entries).encoded.count
+        return size + Int(snapshot?.byteCount ?? 0)
     }
 
     /// Returns the Raft snapshot with which a partition begins, or nil if it has none.
