@@ -460,6 +460,14 @@ extension AlertKind {
                 remedy: "Review `warbler group status`, and run `warbler group confirm`.",
                 rules: []
             )
+        case .restoreIncomplete:
+            AlertDefinition(
+                title: "Restore incomplete",
+                severity: .warning, source: .node, target: .node, holdMinutes: 1,
+                condition: "A restore or a recovery has left steps to an administrator.",
+                remedy: "Complete the steps that `warbler restore status` lists.",
+                rules: []
+            )
         case .scimTokenEnding:
             AlertDefinition(
                 title: "SCIM needs a new token",

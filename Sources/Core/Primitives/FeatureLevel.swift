@@ -27,6 +27,12 @@ package struct FeatureLevel: Sendable, Hashable, Comparable, CustomStringConvert
     /// mark. Development versions of release 0.10.0 did so at level 2. This condition is permanent.
     package var mayBeginWithUnmarkedTokens: Bool { self <= FeatureLevel(2) }
 
+    /// Whether the writer of a backup at this level responds when a restored server asks for it.
+    package var answersBackupInquiries: Bool { self >= FeatureLevel(3) }
+
+    /// Whether the log of a cluster at this level contains its address and security settings.
+    package var recordsSettings: Bool { self >= FeatureLevel(3) }
+
     package static func < (left: Self, right: Self) -> Bool { left.raw < right.raw }
 
     package var description: String { "\(raw)" }

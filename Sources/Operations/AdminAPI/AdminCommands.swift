@@ -31,6 +31,7 @@ package struct AdminCommands: Sendable {
     /// The LDAP sync, or nil if LDAP is not configured.
     let providerSync: ProviderSync?
     package let localLocks: LocalLocks
+    package let checklist: RestoreChecklist
 
     package init(
         node: RocksNode,
@@ -47,7 +48,8 @@ package struct AdminCommands: Sendable {
         shipper: BackupShipper,
         drills: BackupDrills,
         providerSync: ProviderSync?
-    ) {
+    ) throws {
+        checklist = try RestoreChecklist(source, configuration)
         self.node = node
         self.accountService = accountService
         self.files = files
@@ -96,6 +98,9 @@ package struct AdminCommands: Sendable {
     /// Returns the status of the node and its backups. A backup error does not fail the command.
     func status() throws -> StatusResponse {
         var status = try nodeStatus.value()
+        if let steps = try? checklist.steps(), !steps.isEmpty {
+            status.paused = steps.map { "\($0.problem) \($0.remedy)" }
+        }
         if gateway.importGate.isImporting {
             status.problems = (status.problems ?? []) + ["import_incomplete"]
         }

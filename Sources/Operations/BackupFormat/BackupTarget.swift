@@ -7,6 +7,7 @@ import Platform
 ///
 /// - `backup-id`: Identifies the target, because a different disk may be mounted at the same path.
 /// - `manifests/TERM-NUMBER`: The last few signed manifests, which list the valid objects.
+/// - `manifests/0`: The inquiry of a restored server that wants to take the target over.
 /// - `manifest-copy`: A second copy of the newest manifest.
 /// - `erased-keys`: The IDs of all destroyed keys.
 /// - `base/NUMBER-TERM`: The objects of the base backups.

@@ -21,6 +21,8 @@ package struct RecoveryFile: Sendable {
     private var remotes: [ByteString: String] = [:]
     /// The settings that have been chosen for each remote target.
     private let chosenAccess = Shared<[ByteString: String]>([:])
+    /// Whether any target has supplied a backup, so that a silent one is not worth a long wait.
+    let hasReadBackup = Shared(false)
 
     private static let bytesMax = 256 << 20
     private static let keyBytesMax = 256
@@ -132,7 +134,7 @@ package struct RecoveryFile: Sendable {
         guard let (name, path) = Self.remote(of: target) else {
             return BackupTarget(DirectoryStorage(try resolvingOwnLinks(target), isPatient: true))
         }
-        let retries = StorageRetries(of: target)
+        let retries = StorageRetries(of: target, hasAlternative: hasReadBackup)
         func connect(_ section: String) throws -> BackupTarget {
             chosenAccess.withLock { $0[ByteString(target)] = section }
             let opened = try BackupTarget.remote(

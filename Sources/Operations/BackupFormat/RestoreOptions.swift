@@ -3,12 +3,12 @@ package import Homeserver
 import Platform
 package import Primitives
 
-/// The options that select what `warblerd --restore` and `warbler setup --restore` restore.
+/// The options that select what `warbler restore` and the option `--restore` restore.
 package struct RestoreOptions: ParsableArguments, Sendable {
     /// The point in time to restore. Nil restores everything.
     @Option(
         help: ArgumentHelp(
-            "With --restore: restore to this time in UTC, such as \"2026-12-24 17:30\". The "
+            "Restore to this time in UTC, such as \"2026-12-24 17:30\". The "
                 + "default is the end of the backup.",
             valueName: "time"
         )
@@ -18,7 +18,7 @@ package struct RestoreOptions: ParsableArguments, Sendable {
     /// A point in time. Keys that were destroyed after it are restored.
     @Option(
         help: ArgumentHelp(
-            "With --restore: also restore the encryption keys that were destroyed after this "
+            "Also restore the encryption keys that were destroyed after this "
                 + "time (UTC), which makes erased messages readable again. You do not need --to. "
                 + "Purged files are restored too, but an erased user remains deactivated. "
                 + "A backup target keeps destroyed keys and purged files for 7 days.",
@@ -30,7 +30,7 @@ package struct RestoreOptions: ParsableArguments, Sendable {
     /// Whether the administrator vouches that no revocation followed the end of the source.
     @Flag(
         help: """
-            With --restore: keep users signed in and integrations running, and admit clients at \
+            Keep users signed in and integrations running, and admit clients at \
             once. A sign-out, lock or hold that the backup has missed is undone.
             """
     )
@@ -39,7 +39,7 @@ package struct RestoreOptions: ParsableArguments, Sendable {
     /// Whether to restore a backup that lacks log entries or keys.
     @Flag(
         help: """
-            With --restore: restore a damaged backup although some data is lost. Run the restore \
+            Restore a damaged backup although some data is lost. Run the restore \
             without this option first, to see what is lost.
             """
     )
@@ -48,7 +48,7 @@ package struct RestoreOptions: ParsableArguments, Sendable {
     /// Whether to copy the uploaded files from a remote before the node starts.
     @Flag(
         help: """
-            With --restore: download all uploaded files from an rclone remote before the server \
+            Download all uploaded files from an rclone remote before the server \
             starts. By default, the running server downloads them in the background.
             """
     )
@@ -58,7 +58,7 @@ package struct RestoreOptions: ParsableArguments, Sendable {
     @Option(
         help: ArgumentHelp(
             """
-            With --restore: put the uploaded files into a new media store instead of the local \
+            Put the uploaded files into a new media store instead of the local \
             disk. Specify an empty location as an rclone NAME:PATH or an absolute path.
             """,
             valueName: "target"
@@ -69,10 +69,16 @@ package struct RestoreOptions: ParsableArguments, Sendable {
     /// Whether to verify the uploaded files without keeping them, as a restore drill does.
     @Flag(help: .private) package var onlyVerifyFiles = false
 
+    /// Whether `warbler restore` has shown the state of the targets, and will take them over.
+    @Flag(help: .private) package var isPlanned = false
+
+    /// The targets that `warbler restore` has already failed to read.
+    @Option(help: .private) package var skipTarget: [String] = []
+
     /// The later changes that are undone although a restore keeps them by default.
     @Option(
         help: ArgumentHelp(
-            "With --restore and --to: also undo the later changes of this kind, or only those of "
+            "With --to: also undo the later changes of this kind, or only those of "
                 + "one actor, such as redaction:@eve:example.org. You can repeat the option. The "
                 + "kinds are: \(RestoreOptions.discardableKinds).",
             valueName: "kind[:actor]"
@@ -85,7 +91,7 @@ package struct RestoreOptions: ParsableArguments, Sendable {
     @Option(
         help: ArgumentHelp(
             """
-            With --restore: recover from an attack. Read a versioned S3 bucket as it was at this \
+            Recover from an attack. Read a versioned S3 bucket as it was at this \
             time, and replace the server keys, which signs out all users.
             """,
             valueName: "time"
@@ -98,7 +104,7 @@ package struct RestoreOptions: ParsableArguments, Sendable {
     @Option(
         help: ArgumentHelp(
             """
-            With --restore and --as-of: apply the untrusted later changes of this kind, or only \
+            With --as-of: apply the untrusted later changes of this kind, or only \
             those that affect one subject, such as erasure:@bob:example.org. You can repeat the \
             option. --dry-run lists the changes.
             """,
@@ -111,7 +117,7 @@ package struct RestoreOptions: ParsableArguments, Sendable {
     /// Whether to only read the source and report the later changes.
     @Flag(
         help: """
-            With --restore: list the changes after the time in --to and what a restore would do \
+            List the changes after the time in --to and what a restore would do \
             with them, but change nothing. The server may be running.
             """
     )
@@ -181,6 +187,8 @@ package struct RestoreOptions: ParsableArguments, Sendable {
         if let asOf { words += ["--as-of", utc(asOf)] }
         for selector in confirm { words += ["--confirm", selector.description] }
         if dryRun { words.append("--dry-run") }
+        if isPlanned { words.append("--is-planned") }
+        for target in skipTarget { words.append("--skip-target=\(target)") }
         return words
     }
 

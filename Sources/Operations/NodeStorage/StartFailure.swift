@@ -125,7 +125,7 @@ package struct StartFailure: Error, CustomStringConvertible {
 
     private static let restoreRemedy =
         "Run `warbler log verify` to list the affected entries. Then restore a backup with "
-        + "`warbler setup --restore`, or run `warbler log accept-loss` to continue without "
+        + "`warbler restore`, or run `warbler log accept-loss` to continue without "
         + "those entries."
 
     /// Describes an unavailable partition. It does not recommend a restore if other nodes are

@@ -55,7 +55,8 @@ struct Warbler: ParsableCommand {
         InvitationCommands.self, RoleCommands.self, AccessCommands.self, ApprovalCommands.self,
         DetectionCommands.self, ServiceTokenCommands.self, WebhookCommands.self,
         AssistantCommands.self, AppServiceCommands.self, IntegrationCommands.self,
-        AgentCommands.self, BackupCommands.self, SnapshotCommands.self, ImportCommands.self,
+        AgentCommands.self, BackupCommands.self, SnapshotCommands.self, RestoreCommands.self,
+        ImportCommands.self,
         ExportCommand.self, KeysCommands.self, LogCommands.self, RebuildCommand.self,
         MigrateCommand.self, ExplainCommand.self, ConfigCommands.self, GuideCommand.self,
     ]

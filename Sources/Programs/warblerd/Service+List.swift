@@ -103,7 +103,8 @@ extension Service {
         addFilesAndBackups(core, backups, to: &services)
         services.add(start: audit.start)
         services.add(jobs: [core.view.auditMonitor.job(node, cluster, logger)])
-        services.add(jobs: [commands.localLocks.job])
+        services.add(jobs: [commands.localLocks.job, commands.checklist.job])
+        services.add(jobs: core.afterImport([commands.settingsJob(leadership)]))
         services.add(jobs: [Reconciler(gateway.commands, leadership).job])
         services.add(jobs: [GroupSync(core.accounts, leadership, logger).job])
         services.add(jobs: [ApprovalMonitor(core.accounts, leadership, logger).job])
@@ -224,6 +225,7 @@ extension Service {
             replicator: core.replicator
         )
         source.fileRestorer = core.fileRestorer
+        source.splitBrain = core.view.splitBrain
         let mediaStore = MediaStore(
             source,
             core.replicator,
@@ -287,7 +289,7 @@ extension Service {
         _ audit: AuditService,
         _ directory: ProviderSync?
     ) throws -> AdminCommands {
-        let made = AdminCommands(
+        let made = try AdminCommands(
             node: core.node,
             accountService: core.accounts,
             files: core.files,
@@ -322,6 +324,9 @@ extension Service {
         commands.withLock { $0 = made }
         do { try made.replaceLostServerKeys(logger) } catch { throw made.failure(for: error) }
         watchLocalConditions(core, frontend, directory)
+        alerts.watch(.restoreIncomplete) {
+            made.checklist.alert(isLeader: core.maintenance.leadership.leads(.control))
+        }
         made.attach(to: alerts)
         return made
     }

@@ -2,6 +2,7 @@ import MatrixRules
 import Accounts
 import AdminAPI
 import AdminProtocol
+import BackupFormat
 import BackupService
 import ChangeFeeds
 import ClientAPI
@@ -369,6 +370,8 @@ final class Service: Sendable {
         var settings = NodeSettings(configuration)
         settings.accounts.forbidsPlaintext = { [self] in forbidsPlaintext(isEncrypted: $0) }
         settings.release = BuildInfo.release
+        let notes = try RestoreNotes.read(in: configuration.data.directory)
+        settings.scheduler.snapshots.awaitsBackup = notes?.awaitsBackup == true
         cluster.fill(&settings)
         metrics.observeLatencies(in: &settings)
         settings.recordDivergence = { [divergence] in divergence.record($0) }

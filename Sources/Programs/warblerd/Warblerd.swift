@@ -12,6 +12,7 @@ import KeyFiles
 import MatrixModel
 import NodeStorage
 import Observability
+import Primitives
 
 /// The `warblerd` command. It parses the arguments, then runs a node or a single offline operation.
 @main
@@ -131,7 +132,7 @@ struct Warblerd: ParsableCommand {
     )
     var from: String?
 
-    @OptionGroup var restoreOptions: RestoreOptions
+    @OptionGroup(title: "Options for --restore") var restoreOptions: RestoreOptions
 
     /// The subject of `warbler export`, which passes the output file as descriptor 3.
     @Option(help: .private) var export: String?
@@ -208,12 +209,25 @@ struct Warblerd: ParsableCommand {
                 guard try runOffline(offline, loaded, mode) else { throw ExitCode(1) }
             } else {
                 let again = self
-                try Service(loaded, mode) { try again.read() }.run()
+                let kept = try keptSettings(in: loaded.data.directory)
+                try Service(loaded.narrowed(by: kept), mode) { try again.read().narrowed(by: kept) }
+                    .run()
                 RecoveredDirectory.restartIfPending(in: loaded.data.directory)
             }
         } catch let failure as StartFailure {
             writeError(failure.description)
             throw ExitCode(failure.exitStatus)
+        }
+    }
+
+    /// Returns the stricter settings that a restore has found in the backup.
+    private func keptSettings(in directory: String) throws -> [ByteString: String] {
+        do { return try RestoreNotes.read(in: directory)?.settings ?? [:] } catch {
+            throw StartFailure(
+                .diskIO,
+                "Cannot read \(directory)/\(RestoreNotes.fileName): \(error). Check the security "
+                    + "settings in the configuration, and then delete that file."
+            )
         }
     }
 

@@ -3,6 +3,8 @@ extension Configuration {
     /// The source that set a value last.
     package enum Origin: String, Sendable {
         case `default`, file, environment, flag
+        /// The stricter value that the server had before it was restored.
+        case restore
     }
 
     /// The origin of each key that was set. It does not affect the equality of configurations.

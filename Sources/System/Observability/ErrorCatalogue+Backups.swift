@@ -142,7 +142,7 @@ extension ErrorCatalogue {
             """,
             """
             If the backup has moved, specify its location: \
-            `warbler setup --restore RECOVERY-FILE --from SOURCE`. Check a snapshot with \
+            `warbler restore RECOVERY-FILE --from SOURCE`. Check a snapshot with \
             `warbler snapshot check FILE`, or a backup with `warbler backup verify`. If it is \
             corrupt, use another copy. If the message lists lost data, `--accept-loss` restores \
             the remaining data. See `warbler guide Restore#restore-a-damaged-backup`.
@@ -192,7 +192,7 @@ extension ErrorCatalogue {
             """
             If the directory contains a restore that has just completed, start the node with \
             `warbler setup`. Otherwise, restore into another directory with \
-            `warbler setup --restore RECOVERY-FILE --data NEW-DIR`. If you no longer need the \
+            `warbler restore RECOVERY-FILE --data NEW-DIR`. If you no longer need the \
             existing data, configuration and root key, you can delete them with \
             `warbler setup --uninstall --purge`.
             """
@@ -203,7 +203,7 @@ extension ErrorCatalogue {
             exit: 78,
             "The data directory contains only part of a backup, so the node cannot start.",
             """
-            Run the same `warbler setup --restore RECOVERY-FILE` command again. It deletes the \
+            Run the same `warbler restore RECOVERY-FILE` command again. It deletes the \
             partially restored data, but reuses the downloads that are complete.
             """
         ),

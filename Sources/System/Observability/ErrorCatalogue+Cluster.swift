@@ -25,18 +25,19 @@ extension ErrorCatalogue {
         ),
         Entry(
             .clusterSplit,
-            "Nodes that a recovery excludes are still running",
+            "Nodes that a recovery or a restore excludes are still running",
             """
             A quorum loss recovery creates a new cluster. If the other nodes were only unreachable, \
             they continue as a second cluster (a split brain), and the data of the two clusters \
             cannot be merged. `warbler cluster recover` reports this code if it finds evidence that \
             the other nodes ran after this node lost contact. Both sides log it if they reach each \
-            other after a recovery.
+            other after a recovery or a restore, or meet in a backup target. A restored server \
+            cannot take a target over while the original uses it.
             """,
             """
             Before a recovery, repair the network instead. If the other nodes are switched off, \
             restore the newer backup, or repeat the command with --force to accept the loss. \
-            After a recovery, stop the nodes of one cluster and add them to the other \
+            Afterwards, stop the nodes of one cluster and add them to the other \
             cluster as new nodes. See `warbler guide Failures#recover-from-quorum-loss`.
             """
         ),

@@ -17,7 +17,7 @@ extension ErrorCatalogue {
             """
             Check the disk with `dmesg` and `smartctl`. In a cluster, start this node and the \
             other nodes; the repair is automatic. On a single node, run `warbler log verify` to \
-            list the corrupt entries, and restore a backup with `warbler setup --restore \
+            list the corrupt entries, and restore a backup with `warbler restore \
             RECOVERY-FILE --data NEW-DIR`. If you have no backup, stop the node and run \
             `warbler log accept-loss`, which lets you discard the entries permanently. See \
             `warbler guide Failures#repair-a-corrupt-log`.
@@ -37,7 +37,7 @@ extension ErrorCatalogue {
             """
             Check the disk with `dmesg` and `smartctl`. In a cluster, the repair is automatic. On \
             a single node, run `warbler log verify` to list the missing entries, and restore a \
-            backup with `warbler setup --restore RECOVERY-FILE --data NEW-DIR`. If you have no \
+            backup with `warbler restore RECOVERY-FILE --data NEW-DIR`. If you have no \
             backup, stop the node and run `warbler log accept-loss`, which lets you continue \
             without the entries. See `warbler guide Failures#repair-a-corrupt-log`.
             """
@@ -91,7 +91,7 @@ extension ErrorCatalogue {
             In a cluster, the repair is automatic. On a single node, run `warbler log verify` to \
             check the log. To continue with the log as it is, run `warbler log accept-loss` and \
             confirm the loss IDs that it lists. The ID `watermark` discards no log entries. If you \
-            suspect that entries are missing, restore a backup instead: `warbler setup --restore \
+            suspect that entries are missing, restore a backup instead: `warbler restore \
             RECOVERY-FILE --data NEW-DIR`. See `warbler guide Failures#repair-a-corrupt-log`.
             """
         ),
@@ -251,7 +251,7 @@ extension ErrorCatalogue {
             Check the disk with `dmesg` and `smartctl`, and start the node with `warbler setup`. \
             The node rebuilds a corrupt state store from the log, and fetches corrupt log entries \
             from other nodes. If a single node still fails, run `warbler log verify`, and restore \
-            a backup with `warbler setup --restore RECOVERY-FILE --data NEW-DIR`. See \
+            a backup with `warbler restore RECOVERY-FILE --data NEW-DIR`. See \
             `warbler guide Failures#repair-a-corrupt-log`.
             """
         ),

@@ -44,6 +44,7 @@ extension ReplicaScheduler {
         // A control partition that is behind may not know of a target yet.
         let hasNoTargets =
             try isServing(.control)
+            && !(settings.snapshots.awaitsBackup && snapshots.shippedEnds.isEmpty)
             && with(.control) { try $0.decider.rows.backupPlans().isEmpty } == true
         var commits: [PartitionID: [ReplicaID: LogIndex]] = [:]
         for node in peerTracker.nodes {

@@ -14,6 +14,8 @@ package struct SnapshotSettings: Sendable {
     package var comparisonSeconds = SettingDefaults.snapshotIntervalSeconds
     /// The longest time for which truncation waits for a backup target.
     package var truncationWaitSeconds = SettingDefaults.truncationWaitSeconds
+    /// Whether a restore has stopped the backups, which need the log when they resume.
+    package var awaitsBackup = false
     package var chunkBytes = RaftSnapshotWriter.defaultChunkBytes
 
     package init() {}

@@ -100,8 +100,10 @@ extension AdminCommands {
                     )
                 }
                 if lineage != found.lineage {
+                    try checkWriterHasStopped(of: target, storage, after: found, keys)
                     id = Entropy.bytes(id.count)
                     try storage.take(over: id)
+                    try storage.removeInquiry()
                 } else if let cut = try node.cutClosedLogs() {
                     _ = try source.checkProof(of: found, in: cut)
                 }
@@ -124,6 +126,34 @@ extension AdminCommands {
         _ = try submit(.setBackupPlan(SetBackupPlan(target: target, plan: plan)), to: .control)
         shipper.wake()
         return try startResponse(for: target)
+    }
+
+    /// Throws unless the server from which this one was restored has stopped using a target.
+    private func checkWriterHasStopped(
+        of name: String,
+        _ target: BackupTarget,
+        after newest: BackupManifest,
+        _ keys: BackupKeys
+    ) throws {
+        let restoredAt = try node.view().reader(.control).restorations().last?.at ?? .distantFuture
+        let seconds = configuration.testing.backupRetrySeconds
+        if try target.isWriterRunning(after: newest, keys: keys, checkSeconds: seconds) {
+            view.splitBrain.recordWriter("the server that writes to \(name)")
+            throw AdminFailure(
+                .clusterSplit,
+                "The original server is running, and keeps the backup target \(name). If this "
+                    + "server is a rehearsal, uninstall it when you are done. Otherwise, stop all "
+                    + "nodes of the original, and restore again."
+            )
+        }
+        // A time in the future shows only that the clocks of the two machines differ.
+        guard newest.writtenAt > restoredAt, newest.writtenAt <= .now else { return }
+        throw AdminFailure(
+            .clusterSplit,
+            "The original server wrote to \(name) at \(utc(newest.writtenAt)), after this server "
+                + "was restored, so the target has data that this server lacks. Restore again, or "
+                + "back this server up to an empty target with a new recovery file."
+        )
     }
 
     private func startResponse(for target: String) throws -> BackupStartResponse {

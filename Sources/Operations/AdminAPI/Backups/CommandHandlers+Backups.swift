@@ -15,5 +15,8 @@ extension CommandHandlers {
         add(\.backupNoteDrill) { try $0.server.recordDrill($1) }
         add(\.backupReport) { try $0.server.drillReport($1) }
         add(\.snapshotExport) { try $0.server.exportSnapshot($1, to: $0.passedFile, $0.progress) }
+        add(\.restoreStatus) { try $0.server.restoreStatus() }
+        add(\.restoreFinish) { .completed(try $0.server.finishRestore(by: $0.caller)) }
+        add(\.restoreDismiss) { .completed(try $0.server.dismissRestoreStep($1)) }
     }
 }

@@ -81,7 +81,6 @@ package struct NodeStatusReporter: Sendable {
             }
         }
         if !failed.isEmpty { status.failedSnapshots = failed }
-        if let paused = try? pausedWork(), !paused.isEmpty { status.paused = paused }
         let ipRules = try? node.view().reader(.control).ipRules()
         status.node = .init(
             version: BuildInfo.version,
@@ -103,17 +102,6 @@ package struct NodeStatusReporter: Sendable {
             partitions: partitions
         )
         return status
-    }
-
-    /// Describes the work that waits for an administrator, as it does after a restore.
-    private func pausedWork() throws -> [String] {
-        let control = node.view().reader(.control)
-        let count = try control.integrations().count { $0.isPaused }
-        let expiry =
-            "the expiry of messages and files, and possibly group links; see "
-            + "`warbler guide Restore#admit-clients`"
-        return (try control.isExpiryPaused() ? [expiry] : [])
-            + (count > 0 ? ["integrations: \(count); see `warbler integration list`"] : [])
     }
 
     private func bytes(of store: RocksKeyValueStore) throws -> Int64 {

@@ -16,6 +16,8 @@ enum StorageTimes {
     static let patienceMilliseconds: UInt64 = 600_000
     /// The time for which a command waits for the first response. Another target may still exist.
     static let firstContactMilliseconds: UInt64 = 120_000
+    /// The same once another target has responded.
+    static let alternativeMilliseconds: UInt64 = 5_000
 }
 
 /// The retries of a command, such as a restore, on one remote. They are reported on standard error.
@@ -24,7 +26,7 @@ final class StorageRetries: Sendable {
     private static let reportMilliseconds: UInt64 = 30_000
 
     private struct State {
-        var limitMilliseconds = StorageTimes.firstContactMilliseconds
+        var hasResponded = false
         /// The time of the first failure since the last success.
         var failingSince: MonotonicTime?
         var nextReport = MonotonicTime.zero
@@ -32,8 +34,12 @@ final class StorageRetries: Sendable {
 
     private let target: String
     private let state = Shared(State())
+    private let hasAlternative: Shared<Bool>
 
-    init(of target: String) { self.target = target }
+    init(of target: String, hasAlternative: Shared<Bool>) {
+        self.target = target
+        self.hasAlternative = hasAlternative
+    }
 
     /// Repeats `attempt` while it fails with a transient error and time remains.
     func run<Value>(_ attempt: () throws -> Value) throws -> Value {
@@ -43,7 +49,7 @@ final class StorageRetries: Sendable {
             do {
                 let value = try attempt()
                 state.withLock {
-                    $0.limitMilliseconds = StorageTimes.patienceMilliseconds
+                    $0.hasResponded = true
                     $0.failingSince = nil
                 }
                 return value
@@ -57,11 +63,15 @@ final class StorageRetries: Sendable {
 
     /// Reports a failure, and returns the time at which all threads stop waiting for this outage.
     private func record(_ error: StorageError) -> MonotonicTime {
-        state.withLock { state in
+        let first =
+            hasAlternative.withLock { $0 }
+            ? StorageTimes.alternativeMilliseconds : StorageTimes.firstContactMilliseconds
+        return state.withLock { state in
             let now = MonotonicTime.now
             let since = state.failingSince ?? now
             state.failingSince = since
-            let deadline = since.adding(milliseconds: state.limitMilliseconds)
+            let limit = state.hasResponded ? StorageTimes.patienceMilliseconds : first
+            let deadline = since.adding(milliseconds: limit)
             if state.nextReport <= now, now < deadline {
                 state.nextReport = now.adding(milliseconds: Self.reportMilliseconds)
                 let seconds = deadline.milliseconds(since: now) / 1_000

@@ -30,7 +30,7 @@ extension RestoreCluster {
                 Cannot restore into \(directory), because it already contains server data. \
                 Nothing was changed. To start the server with the existing data, run \
                 `warbler setup`. To keep that data and restore into another directory, add \
-                `--data NEW-DIR` to `warbler setup --restore`. To delete the data permanently, run \
+                `--data NEW-DIR` to `warbler restore`. To delete the data permanently, run \
                 `warbler setup --uninstall --purge`.
                 """
             )

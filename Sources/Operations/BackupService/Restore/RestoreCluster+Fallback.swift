@@ -8,10 +8,6 @@ import Primitives
 /// The choice among backup targets, and the alternatives that a restore tries if a backup is
 /// damaged.
 extension RestoreCluster {
-    /// The time by which a target may be behind the newest one and still replace it, in
-    /// milliseconds. Healthy targets differ by a few seconds.
-    private static let lagMax: UInt64 = 10_000
-
     /// The backup targets that a restore may use.
     struct Targets {
         /// The target with the most recent data, followed by those that have the same data.
@@ -22,54 +18,26 @@ extension RestoreCluster {
 
     /// Orders the targets of a recovery file. Some may hold backups from before an earlier restore.
     func targets(of recovery: RecoveryFile) throws -> Targets {
-        var found: [(name: String, manifest: BackupManifest, erased: RangeSet<UInt64>?)] = []
-        var failures: [(name: String, error: any Error)] = []
-        for name in recovery.targets {
-            do {
-                let target = try openTarget(name, of: recovery)
-                guard let manifest = try target.newestManifest(signedBy: recovery.trust),
-                    manifest.state.clock > .zero
-                else {
-                    writeError("Skipping \(name), because it contains no complete backup.")
-                    continue
-                }
-                let erased = try target.erasedKeys(of: manifest, signedBy: recovery.trust)
-                found.append((name, manifest, erased))
-            } catch { failures.append((name, error)) }
-        }
-        found.sort {
-            ($0.manifest.state.timelineNumber, $0.manifest.latestClock)
-                > ($1.manifest.state.timelineNumber, $1.manifest.latestClock)
-        }
-        guard let newest = found.first else {
-            guard let (name, error) = failures.first else { return Targets() }
+        let names = recovery.targets.filter { !options.skipTarget.contains($0) }
+        let survey = try TargetSurvey(names, of: recovery) { try openTarget($0, of: recovery) }
+        if !options.isPlanned { survey.warnings.forEach(writeError) }
+        if survey.backups.isEmpty, let (name, error) = survey.failures.first {
             throw StartFailure(
                 ArchiveError.versionCode(of: error) ?? ErrorCode.snapshotRead,
                 "Cannot read the backup target \(name): \(error). To restore from a different "
                     + "source, specify it with --from."
             )
         }
-        for (name, error) in failures {
-            writeError(
-                "Warning: cannot read the backup target \(name): \(error). It may contain newer "
-                    + "data than \(newest.name), which ends at \(utc(newest.manifest.latestClock))."
-            )
+        if let conflict = survey.conflict {
+            throw StartFailure(.clusterSplit, "Nothing was restored. \(conflict)")
         }
-        var targets = Targets()
-        for (name, manifest, erased) in found {
-            let lag = newest.manifest.latestClock.wallTime.milliseconds(
-                since: manifest.latestClock.wallTime
-            )
-            let lacksErasure = newest.erased?.isSubset(of: erased ?? RangeSet()) == false
-            if manifest.lineage == newest.manifest.lineage, !lacksErasure,
-                lag <= Self.lagMax || manifest.ends == newest.manifest.ends
-            {
-                targets.current.append(name)
-            } else {
-                targets.outdated.append(name)
-            }
+        // The original server has time to answer while the data is copied. The takeover repeats an
+        // inquiry that fails here.
+        for backup in survey.backups
+        where options.isPlanned && !options.dryRun && options.asOf == nil {
+            _ = try? openTarget(backup.name, of: recovery).inquire(after: backup.manifest)
         }
-        return targets
+        return Targets(current: survey.current, outdated: survey.outdated)
     }
 
     /// Restores from the first target and base backup that lose no data. If there is none, it

@@ -16,7 +16,7 @@ import RocksKeyValue
 
 /// The operation that restores a backup or snapshot into an empty data directory. The result is a
 /// single-node cluster that other nodes can join. The next start replays the logs.
-package struct RestoreCluster {
+package struct RestoreCluster: Sendable {
     let configuration: Configuration
     let mode: StoreMode
     let recoveryFile: String
@@ -287,7 +287,7 @@ package struct RestoreCluster {
         } else if written.serverKeys.areStolen {
             writeError(Self.stolenKeysWarning)
         }
-        if written.pausesExpiry {
+        if written.pausesExpiry, !options.isPlanned {
             writeError(
                 """
                 Note: message expiry and the cleanup of files are paused. Check the retention \
@@ -326,7 +326,16 @@ package struct RestoreCluster {
                 """
             )
         }
-        if !options.keepSessions { writeError(AdmissionNotice.signedOut) }
+        let stricter = try RestoreNotes.read(in: directory)?.settings ?? [:]
+        if !stricter.isEmpty {
+            writeError(
+                "Note: the server keeps these stricter settings from the backup: "
+                    + stricter.sorted { $0.key < $1.key }.map { "\($0)=\($1)" }.joined(
+                        separator: "; "
+                    )
+            )
+        }
+        if !options.keepSessions, !options.isPlanned { writeError(AdmissionNotice.signedOut) }
         return [
             "server_name": .string(manifest.serverName),
             "partitions": .integer(Int64(manifest.partitions)),
@@ -339,7 +348,13 @@ package struct RestoreCluster {
             "restored_keys": .array(written.revivedOwners.map { .string($0.raw) }),
             "corrupt_files": .integer(Int64(written.fileDamage.corrupt)),
             "missing_files": .integer(Int64(written.fileDamage.missing)),
+            "stricter_settings": Self.json(stricter),
+            "original_settings": Self.json(written.originalSettings),
         ]
+    }
+
+    private static func json(_ settings: [ByteString: String]) -> JSONValue {
+        .object(settings.sorted { $0.key < $1.key }.map { .init($0.raw, .string($1)) })
     }
 
     /// Deletes an incomplete restore, except for the downloaded objects and uploaded files.

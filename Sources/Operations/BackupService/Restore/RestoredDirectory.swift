@@ -137,7 +137,17 @@ struct RestoredDirectory {
             writer.mediaStore = .new(row, access: newStore.access, isFilled: fileSources == nil)
             writer.historyID = newStore.historyID
         }
+        let keptSettings = writer.keepProtections(for: configuration)
         let watermarks = try writer.finish()
+        var notes = writer.notes(
+            isFromBackup: reader.reopened() != nil,
+            stall: reader.stall,
+            completeUntil: reader.manifest.clock
+        )
+        notes.settings = keptSettings
+        // The temporary server of a drill must not alarm the cluster.
+        if !keepsFiles { notes.formerNodes = [] }
+        try notes.write(in: directory)
         if !reader.fileSizes.isEmpty {
             try fileSources?.write(in: directory, with: writer.serverKeys.backupKeys())
         }

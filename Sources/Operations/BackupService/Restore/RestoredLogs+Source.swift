@@ -71,8 +71,11 @@ extension RestoredLogs {
         // Control entries from before the restore point would narrow the roles, so they are read
         // only after a later Raft snapshot.
         var reread = gaps.subtracting([.control, .audit])
-        // A row can be absent from another timeline although it was never deleted.
-        let isSameTimeline = !reader.isSuperseded
+        // A row can be absent from another timeline although it was never deleted, unless that
+        // timeline includes the restore point.
+        let own = reader.reopened()?.newest.lineage ?? []
+        let shared = BackupManifest.common(later?.newest.lineage ?? [], own)?.pointInTime
+        let isSameTimeline = !reader.isSuperseded || end.wallTime <= shared ?? .zero
         var lastControlChunk: Int?
         while let item = try later?.next() {
             switch item {

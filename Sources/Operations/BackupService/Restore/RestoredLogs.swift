@@ -60,6 +60,8 @@ struct RestoredLogs {
     var historyID = UInt64.random(in: 1 ... .max)
     var mediaStore: RestoredMediaStore?
     private var lastMediaStore: MediaStoreRow?
+    /// The latest state of each node of the original cluster.
+    private(set) var nodes: [NodeID: NodeChanged] = [:]
     var fileDamage = FileDamage()
     var audit = AuditRestoreState()
     /// The partitions of which entries are missing. All their sessions are ended.
@@ -80,6 +82,11 @@ struct RestoredLogs {
     var pausesExpiry: Bool {
         !keepsSessions || isPointInTime || mayLackHolds || !partitionsWithGaps.isEmpty
             || !stalledPartitions.isEmpty
+    }
+
+    /// Whether the integrations and the links of groups to private rooms are paused.
+    var pausesIntegrations: Bool {
+        !keepsSessions || partitionsWithGaps.contains(.control) || serverKeys.areStolen
     }
 
     init(
@@ -201,6 +208,7 @@ struct RestoredLogs {
         RaftSnapshotStore.put(chunk: number, bytes, of: partition, at: index, into: &batch)
         try snapshotRows(in: bytes) {
             if $0 == .mediaStore { lastMediaStore = try MediaStoreRow(Array($2)) }
+            if $0 == .node, let node = try NodeChanged(key: $1, row: $2) { nodes[node.node] = node }
             try changes.recordRestored(rowOf: $0, &$1, $2, of: partition)
         }
         if batch.byteSize > Self.batchBytes { try write() }
@@ -255,6 +263,7 @@ struct RestoredLogs {
         for entry in kept where !isBulk(entry) {
             for fact in try entry.facts {
                 if case .mediaStoreSet(let set) = fact { lastMediaStore = set.row }
+                if case .nodeChanged(let node) = fact { nodes[node.node] = node }
                 changes.recordRestored(fact, of: partition)
             }
         }
@@ -271,7 +280,9 @@ struct RestoredLogs {
     /// or from a later timeline whose restore is being undone.
     mutating func noteLater(_ entries: some Sequence<LogEntry>, of partition: PartitionID) throws {
         for entry in entries {
-            changes.recordLater(try entry.facts, at: entry.index, clock: entry.clock, of: partition)
+            let facts = try entry.facts
+            for case .nodeChanged(let node) in facts { nodes[node.node] = node }
+            changes.recordLater(facts, at: entry.index, clock: entry.clock, of: partition)
         }
     }
 
@@ -325,8 +336,7 @@ struct RestoredLogs {
                 // A user whose lock was lost could otherwise sign in before the lock is repeated.
                 if !keepsSessions { changes.denyAllAddresses() }
                 facts += changes.controlFacts(
-                    pausingIntegrations: !keepsSessions || partitionsWithGaps.contains(.control)
-                        || serverKeys.areStolen,
+                    pausingIntegrations: pausesIntegrations,
                     pausingExpiry: pausesExpiry
                 )
             }

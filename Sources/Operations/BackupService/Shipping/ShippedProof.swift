@@ -81,7 +81,7 @@ extension SnapshotSource {
 
     private static func choice(until newest: BackupManifest) -> String {
         "Either restore the backup, which is complete up to "
-            + "\(utc(newest.state.clock)), with `warbler setup --restore`, or keep the current "
+            + "\(utc(newest.state.clock)), with `warbler restore`, or keep the current "
             + "data and back it up to an empty target with `warbler backup start`."
     }
 }

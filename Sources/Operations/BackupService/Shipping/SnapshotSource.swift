@@ -25,6 +25,8 @@ package struct SnapshotSource: Sendable {
     package var replicator: BlobReplicator?
     /// The service of the media store, which exists only on a serving node.
     package var mediaStore: MediaStore?
+    /// The receiver of evidence that another server uses a target. Only a serving node has it.
+    package var splitBrain: SplitBrainMonitor?
 
     /// Returns whether uploaded files are still being fetched from the source of a restore.
     package func isRestoringFiles() -> Bool { replicator?.isRestoring == true }

@@ -1,4 +1,5 @@
 import BackupFormat
+import ClusterService
 import Configuration
 import Encryption
 import Homeserver
@@ -28,11 +29,26 @@ extension TargetShipper {
         do { try target.check(id: plan.id) } catch let error as ArchiveError {
             let (lineage, signer) = (try source.lineage(), keys.trusted)
             guard try target.repairIdentity(plan.id, lineage: lineage, signedBy: signer) else {
+                let own = try source.node.view().reader(.control).backupPlans().map(\.plan.id)
+                if try target.isTakenOver(from: own, signedBy: keys.anySigner) {
+                    source.splitBrain?.recordWriter("a restored copy that has taken over \(name)")
+                }
                 throw error
             }
             noteDamage([BackupTarget.identity])
         }
         identifiedAt = MonotonicTime.now
+    }
+
+    /// Shows a restored server that this cluster is running, if one has asked.
+    func answerInquiry(in target: BackupTarget) throws {
+        guard inquiryCheckAt <= MonotonicTime.now else { return }
+        // The shipper runs every two seconds, and must look at least once per retry interval.
+        inquiryCheckAt = MonotonicTime.now.adding(milliseconds: retryMilliseconds * 3 / 4)
+        guard try target.hasInquiry() else { return }
+        needsManifest = true
+        source.splitBrain?.recordWriter("a restored copy that has asked for \(name)")
+        try target.removeInquiry()
     }
 
     /// Repairs what the background check has found, and lets the check continue.

@@ -68,6 +68,7 @@ final class TargetShipper: @unchecked Sendable {
     let background: DispatchGroup
     /// The time of the last successful check of the target's ID.
     var identifiedAt: MonotonicTime?
+    var inquiryCheckAt = MonotonicTime.zero
     /// The positions after which this target still needs the local log. Empty if they are unknown.
     let durableEnds = Mutex<[PartitionID: LogIndex]>([:])
 
@@ -238,6 +239,7 @@ final class TargetShipper: @unchecked Sendable {
         let destination = try opened ?? source.open(name, by: plan, fence: fence)
         opened = destination
         try checkIdentity(of: destination, ifOlderThan: retryMilliseconds)
+        try answerInquiry(in: destination)
         if newest == nil {
             try destination.storage.prepare(BackupTarget.Kind.allCases.map(\.rawValue))
             // Later partial files may belong to background workers.

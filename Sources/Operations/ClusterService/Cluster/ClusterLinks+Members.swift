@@ -102,16 +102,21 @@ extension ClusterLinks {
         let control = node.view().reader(.control)
         let fenced = try control.regionRecovery()?.fenced ?? []
         return try control.nodes().compactMap { id, row in
-            guard row.state != .erased, let key = PeerKey(row.description.key) else {
-                return nil
-            }
-            let peer = Peer(
-                id,
-                key,
-                at: PeerAddress(row.description.address),
+            guard row.state != .erased else { return nil }
+            let state: Peer.MembershipState =
                 fenced.contains(id) ? .fenced : row.state.isRemoved ? .removed : .member
-            )
-            return NamedPeer(name: row.description.name, peer: peer)
+            return NamedPeer(id, row.description, state)
         }
+    }
+}
+
+extension NamedPeer {
+    /// Returns nil if the node has no key.
+    init?(_ id: NodeID, _ description: NodeDescription, _ state: Peer.MembershipState) {
+        guard let key = PeerKey(description.key) else { return nil }
+        self.init(
+            name: description.name,
+            peer: Peer(id, key, at: PeerAddress(description.address), state)
+        )
     }
 }

@@ -1,3 +1,4 @@
+import BackupFormat
 import Encryption
 import Homeserver
 package import Logging
@@ -9,20 +10,23 @@ package import Platform
 import Primitives
 import Synchronization
 
-/// A background check for nodes that still run although a quorum loss recovery has excluded them.
+/// A background check for nodes that still run although a recovery or a restore has excluded them.
 ///
-/// A recovered node calls its former peers for as long as it keeps its previous data. The call is a
+/// A recovered node calls its former peers for as long as it keeps its previous data, and a restored
+/// node for a week. The backup reports the other servers that it finds in a target. The call is a
 /// join request that carries a proof of the server keys, which both clusters share. Both nodes
 /// then raise an alarm. They keep serving, because only an administrator can decide which data to
 /// discard. See `Specs/Formats/PeerLinks.md`.
 package final class SplitBrainMonitor: Sendable {
     /// The time for which the alarm outlasts the last contact, in milliseconds.
     private static let alarmMilliseconds: UInt64 = 20_000
+    /// The same for evidence in a backup target, which is read less often.
+    private static let writerAlarmMilliseconds: UInt64 = 120_000
     /// The reply of a node that has verified the proof.
     static let acknowledgement = JoinReply.rejected("split brain")
 
     private struct State {
-        /// The last contact with each node of the other cluster, by its description.
+        /// The end of the alarm for each node of the other cluster, by its description.
         var contacts: [String: MonotonicTime] = [:]
         /// The former peers that have not answered the last call yet.
         var calling: Set<PeerKey> = []
@@ -37,13 +41,13 @@ package final class SplitBrainMonitor: Sendable {
     package var alarm: String? {
         let now = MonotonicTime.now
         let others = state.withLock { state in
-            state.contacts = state.contacts.filter {
-                now.milliseconds(since: $0.value) < Self.alarmMilliseconds
-            }
+            state.contacts = state.contacts.filter { now < $0.value }
             return state.contacts.keys.sorted()
         }
         guard !others.isEmpty else { return nil }
-        return "Split brain: a recovery has divided the cluster, and the other part is running: "
+        return
+            "Split brain: a restore or a recovery has divided the cluster, and the other part is "
+            + "running: "
             + others.joined(separator: ", ")
             + ". The two parts cannot be merged. Stop one of them now. See "
             + "`warbler guide Failures#resolve-a-split-brain`."
@@ -84,7 +88,9 @@ package final class SplitBrainMonitor: Sendable {
     private func callFormerPeers(_ links: ClusterLinks) {
         // A machine that has joined the recovered cluster may have kept its key.
         let members = links.members.map(\.key)
-        for former in RecoveredDirectory.formerPeers(in: links.directory) {
+        let restored = ((try? RestoreNotes.read(in: links.directory))?.nodesToCall(at: .now) ?? [])
+            .compactMap { NamedPeer($0.node, $0.description, .member) }
+        for former in RecoveredDirectory.formerPeers(in: links.directory) + restored {
             let server = former.peer.key
             guard let address = former.peer.address, !members.contains(server),
                 let proof = Self.proof(client: links.key.peerKey, server: server, links),
@@ -108,8 +114,13 @@ package final class SplitBrainMonitor: Sendable {
         }
     }
 
-    private func recordContact(with other: String) {
-        state.withLock { $0.contacts[other] = MonotonicTime.now }
+    /// Raises the alarm because a backup target shows that another server is running.
+    package func recordWriter(_ description: String) {
+        recordContact(with: description, milliseconds: Self.writerAlarmMilliseconds)
+    }
+
+    private func recordContact(with other: String, milliseconds: UInt64 = alarmMilliseconds) {
+        state.withLock { $0.contacts[other] = MonotonicTime.now.adding(milliseconds: milliseconds) }
     }
 
     /// Returns the MAC that proves knowledge of the server keys on one connection, or nil if this

@@ -169,7 +169,7 @@ extension ConsoleContext {
             guard can(\.clusterStatus) else { return "" }
             return linkButton(t("View cluster"), url("cluster"))
         case .backupMissing, .backupStale, .backupDamaged, .backupWindowShortened, .drillFailed,
-            .filesLost:
+            .filesLost, .restoreIncomplete:
             guard can(\.backupStatus) else { return "" }
             return linkButton(t("View backups"), url("backups"))
         case .integrationFailing:
@@ -212,6 +212,7 @@ extension ConsoleContext {
             case .filesLost: t("Uploaded files lost")
             case .mediaStoreFailing: t("Media store failing")
             case .mediaStoreDamaged: t("Media store damaged")
+            case .restoreIncomplete: t("Restore incomplete")
             case .backupDamaged: t("Backup damaged")
             case .quorumLost: t("Quorum lost")
             case .diskFilling: t("Disk filling up")

@@ -13,7 +13,9 @@ extension ConsolePage {
         isAllowed: { $0.can(\.backupStatus) },
         render: { c in
             let (status, history) = (try c.run(\.backupStatus), try c.run(\.backupHistory))
-            return BackupsPage(c: c, status: status, drills: history.drills).html
+            let checklist = try c.restoreChecklistCard()
+            return BackupsPage(c: c, status: status, drills: history.drills, checklist: checklist)
+                .html
         }
     )
 }
@@ -100,12 +102,14 @@ private struct BackupsPage {
     let c: ConsoleContext
     let status: BackupStatusResponse
     let drills: [DrillHistoryResponse.Drill]
+    let checklist: HTML
 
     var html: HTML {
-        let header = c.header(
+        let heading = c.header(
             c.t("Backups"),
             c.t("Warbler copies every change to each target, and encrypts it first.")
         )
+        let header: HTML = "\(heading)\(checklist)"
         guard !status.targets.isEmpty else {
             let title = c.t("Backups are not set up")
             let risk = c.t("If the disks fail, all messages and accounts are lost.")
@@ -293,7 +297,7 @@ private struct BackupsPage {
         let note = c.t(
             "To return the whole server to an earlier time, add this option with the time and its offset from UTC:"
         )
-        let command = c.command("sudo warbler setup --restore warbler-recovery.txt")
+        let command = c.command("sudo warbler restore warbler-recovery.txt")
         let option = c.code("--to \"YYYY-MM-DD HH:MM:SS+HH:MM\"")
         var estimate = ""
         if let seconds = status.drills?.compactMap(\.estimatedRestoreSeconds).max() {

@@ -15,6 +15,7 @@ extension ConsolePage {
 extension ConsoleAction {
     static let all: [ConsoleAction] = [
         silenceAlert, unsilenceAlert, testEmail, drainNode, undrainNode, removeNode, runDrill,
+        finishRestore,
         inviteUser, revokeInvitation, assignRole, recoverUser, endSessions, lockUser, unlockUser,
         recoverPassword, recoverSecondFactor,
         suspendUser, unsuspendUser, deactivateUser, reactivateUser,

@@ -100,6 +100,7 @@ private struct SettingsPage {
         case "policy": c.badge(c.t("Policy"), .information)
         case "file": c.badge(c.t("File"), .information)
         case "environment": c.badge(c.t("Environment"), .information)
+        case "restore": c.badge(c.t("Kept from the backup"), .information)
         default: c.badge(c.t("Command line"), .information)
         }
     }

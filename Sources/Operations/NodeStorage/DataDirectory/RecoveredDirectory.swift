@@ -1,4 +1,5 @@
-package import Encryption
+package import BackupFormat
+import Encryption
 import Glibc
 import KeyFiles
 import Observability
@@ -22,7 +23,7 @@ package enum RecoveredDirectory {
     ]
     /// The files that belong to the data or to its node key ring, but are not data by themselves.
     private static let companionNames =
-        [LossMarker.name, "seal", DirectorySeal.Cache.contact.rawValue]
+        [LossMarker.name, "seal", DirectorySeal.Cache.contact.rawValue, RestoreNotes.fileName]
         + DirectorySeal.File.allCases.map(\.rawValue).filter { !names.contains($0) }
 
     /// Returns whether the directory contains any server data.

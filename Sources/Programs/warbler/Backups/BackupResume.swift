@@ -11,8 +11,9 @@ struct BackupResume: ParsableCommand {
         abstract: "Start the backups again after a restore, a recovery or an accepted loss.",
         discussion: """
             The command takes the targets and their credentials from the recovery file, and skips \
-            the targets that the server already uses. This server takes the targets over, so the \
-            original server can no longer write to them. Never run the command after a trial restore.
+            the targets that the server already uses. This server takes the targets over only if \
+            the original server has not written to them since the restore, and does not answer \
+            within 15 seconds. A backup of release 0.10.0 must also be about five minutes old.
             """
     )
 
@@ -39,15 +40,7 @@ struct BackupResume: ParsableCommand {
                 Outcome.refused
             )
         }
-        let active = try node.call(\.backupStatus).targets.map(\.target)
-        var failed: [String] = []
-        // A target that was lost in the disaster must not keep the others from starting.
-        for target in chosen where !active.contains(target) {
-            do { try resume(target, from: file) } catch {
-                if !(error is ExitCode) { Terminal.printError("\(target): \(error)") }
-                failed.append(target)
-            }
-        }
+        let failed = try resume(chosen, from: file)
         node.showBackupStatus(try node.call(\.backupStatus))
         guard !failed.isEmpty else { return }
         throw Outcome.fail(
@@ -57,10 +50,34 @@ struct BackupResume: ParsableCommand {
         )
     }
 
+    /// Resumes the targets that the server does not use yet, and returns those that have failed.
+    func resume(_ targets: [String], from file: RecoveryFile) throws -> [String] {
+        let active = try node.call(\.backupStatus).targets.map(\.target)
+        var open = targets.filter { !active.contains($0) }
+        let survey = try TargetSurvey(open, of: file) { try file.open($0) }
+        if !open.isEmpty { Terminal.note("Checking that the original server has stopped.\n") }
+        // A target that was lost in the disaster must not keep the others from starting.
+        for target in open {
+            do {
+                if let failure = survey.failures.first(where: { $0.name == target }),
+                    failure.error is StorageError
+                {
+                    throw failure.error
+                }
+                try resume(target, from: file)
+                open.removeAll { $0 == target }
+            } catch is ExitCode {
+                // The original also owns the targets that it cannot reach at the moment.
+                if try node.call(\.status).splitBrain == true { break }
+            } catch { Terminal.printError("\(target): \(error)") }
+        }
+        return open
+    }
+
     private func resume(_ target: String, from file: RecoveryFile) throws {
         let isRemote = RecoveryFile.remote(of: target) != nil
         // The backup would otherwise go to the local disk below an empty mount point.
-        guard isRemote || exists("\(target)/\(BackupTarget.identity)") else {
+        guard isRemote || exists("\(target)/\(BackupTarget.Kind.manifests)") else {
             throw ArchiveError.unrecognized("the directory has no backup; check that it is mounted")
         }
         let access = isRemote ? try file.access(to: target) : ""

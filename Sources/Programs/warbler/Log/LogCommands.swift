@@ -138,7 +138,7 @@ struct LogAcceptLoss: ParsableCommand {
             "\nWithout --keep-sessions, this signs out all users and refuses clients until you admit "
             + "them."
         throw Outcome.fail(
-            "Nothing was changed. If you have a backup, restore it with `warbler setup --restore`. "
+            "Nothing was changed. If you have a backup, restore it with `warbler restore`. "
                 + "To discard these entries permanently instead, run:\n"
                 + "    warbler log accept-loss --confirm-loss \(named)"
                 + (keepSessions ? " --keep-sessions" : signOut),

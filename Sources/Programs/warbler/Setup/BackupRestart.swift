@@ -4,7 +4,7 @@ import BackupFormat
 import Glibc
 
 /// The last step of `warbler setup --restore`. It starts backups only after an answer at a
-/// terminal, because a trial restore must not take over the targets of the original server.
+/// terminal, so that the administrator can check the data first.
 struct BackupRestart {
     let recoveryFile: String
     let options: RestoreOptions
@@ -44,8 +44,8 @@ struct BackupRestart {
         let reissue = file.signer.map(stolen.contains) == true ? ["reissue \(option)"] : []
         guard !file.targets.isEmpty else { return reissue + ["start TARGET \(option)"] }
         Terminal.show(
-            "Resuming the backups takes these targets over from the original server, so never "
-                + "do it after a trial restore:" + file.targets.map { "\n  " + $0 }.joined()
+            "Resuming the backups takes these targets over, unless the original server is still "
+                + "running:" + file.targets.map { "\n  " + $0 }.joined()
         )
         guard reissue.isEmpty else {
             Terminal.show(

@@ -45,7 +45,7 @@ struct DataSource: ParsableArguments {
     )
     var from: String?
 
-    @OptionGroup var restoreOptions: RestoreOptions
+    @OptionGroup(title: "Options for --restore") var restoreOptions: RestoreOptions
 
     @Option(
         help: ArgumentHelp(
@@ -72,11 +72,20 @@ struct DataSource: ParsableArguments {
         )
     }
 
+    /// What the data says about the configuration that it needs.
+    struct Fetched {
+        let name: String
+        let partitions: Int64
+        /// The security settings that were stricter before the restore.
+        let stricterSettings: Settings
+        /// The latest settings in the backup.
+        let originalSettings: Settings
+    }
+
     /// Joins the cluster or restores the backup. Both resume an interrupted attempt.
     ///
     /// - Parameter daemon: The command that runs `warblerd` with the new configuration.
-    /// - Returns: The server name and the number of partitions of the data.
-    func fetch(with daemon: [String]) throws -> (name: String, partitions: Int64) {
+    func fetch(with daemon: [String]) throws -> Fetched {
         if join == "-", isatty(STDIN_FILENO) == 1 { Terminal.note("Join token: ") }
         // The token goes through standard input, because other users can see arguments.
         let token = join == "-" ? readLine() ?? "" : join
@@ -99,7 +108,15 @@ struct DataSource: ParsableArguments {
                 ? Self.report(result, name: name)
                 : "This machine has joined the cluster of \(name)."
         )
-        return (name, partitions)
+        func settings(_ key: String) -> Settings {
+            Settings((result[key]?.members ?? []).map { ($0.key, $0.value.string ?? "") }) { $1 }
+        }
+        return Fetched(
+            name: name,
+            partitions: partitions,
+            stricterSettings: settings("stricter_settings"),
+            originalSettings: settings("original_settings")
+        )
     }
 
     /// Runs a program and returns its standard output. Its errors go to the terminal.

@@ -231,11 +231,15 @@ struct Installer {
             try runTool(daemon + ["--init"])
             return planned
         }
-        let (name, partitions) = try source.fetch(with: daemon)
-        var settings = options.settings(changing: current, name: name, in: installation).merging(
-            fixed
-        ) { $1 }
-        settings["partitions.count"] = "\(partitions)"
+        let fetched = try source.fetch(with: daemon)
+        let original = current == nil ? fetched.originalSettings : [:]
+        var settings = options.adopting(original)
+            .settings(changing: current, name: fetched.name, in: installation)
+        if options.behindProxy || original["listen.0.behind_proxy"] == "true" {
+            settings["network.trusted_proxies"] = original["network.trusted_proxies"]
+        }
+        settings.merge(fixed.merging(fetched.stricterSettings) { $1 }) { $1 }
+        settings["partitions.count"] = "\(fetched.partitions)"
         return try installation.configuration(with: settings)
     }
 }

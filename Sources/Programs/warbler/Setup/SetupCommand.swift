@@ -145,18 +145,28 @@ struct SetupCommand: ParsableCommand {
             let file =
                 installation.isConfigured ? ["--config", installation.configurationFile] : []
             _ = try source.fetch(with: [OfflineNode.daemonPath] + file)
-        case nil: try start(cluster)
+        case nil:
+            let configuration = try start(cluster)
+            SetupSummary(cluster: cluster, configuration: configuration).show(owner: owner)
+            guard let recoveryFile = source.restore else { return }
+            try BackupRestart(
+                recoveryFile: recoveryFile,
+                options: source.restoreOptions,
+                installation: installation,
+                socket: configuration.adminSocketPath
+            ).run()
         }
     }
 
-    private func start(_ cluster: TrialCluster) throws {
+    /// Installs and starts the nodes, and returns the configuration of the first one.
+    func start(_ cluster: TrialCluster, asking: Bool = true) throws -> Configuration {
         let installation = cluster.first
         var server = server
         if let location = regions?.location(of: 1) {
             server.region = location.region
             server.zone = location.zone
         }
-        if !installation.isConfigured, isatty(STDIN_FILENO) == 1 {
+        if asking, !installation.isConfigured, isatty(STDIN_FILENO) == 1 {
             try server.askForMissingValues(includingName: !source.isGiven)
             try server.offerWebClient(in: installation)
         }
@@ -182,14 +192,7 @@ struct SetupCommand: ParsableCommand {
         try cluster.start(size: nodes ?? regions?.nodesMin ?? 1, like: configuration)
         let choice = encryption ?? (source.isGiven ? nil : EncryptionChoice.ask(for: configuration))
         try choice?.store(in: configuration)
-        SetupSummary(cluster: cluster, configuration: configuration).show(owner: owner)
-        guard let recoveryFile = source.restore else { return }
-        try BackupRestart(
-            recoveryFile: recoveryFile,
-            options: source.restoreOptions,
-            installation: installation,
-            socket: configuration.adminSocketPath
-        ).run()
+        return configuration
     }
 
     private func uninstall(_ cluster: TrialCluster) throws {

@@ -15,3 +15,12 @@ extension BackupStartResponse {
         (restoredUntil, historyStartsAt) = (status?.restoredUntil, status?.historyStartsAt)
     }
 }
+
+/// The items of the checklist after a restore or a recovery, in order.
+package enum RestoreStep: String, AdminChoice, CaseIterable {
+    case losses, settings, connections, backups, clients, expiry, integrations, groups, tokens,
+        files
+
+    /// Whether an administrator may leave the step undone.
+    package var isOptional: Bool { ![.losses, .clients, .expiry, .files].contains(self) }
+}

@@ -49,9 +49,7 @@ package enum Policy: String, CaseIterable, Sendable {
         if self == .logo {
             return configuration.branding.logo.map { "\($0.mediaType), \($0.bytes.count) B" } ?? ""
         }
-        let text = setting.show(configuration)
-        guard let node = try? YAMLNode.parse(text), !node.isNull else { return "" }
-        return node.string ?? node.sequence?.compactMap(\.string).joined(separator: ", ") ?? text
+        return setting.plainValue(in: configuration)
     }
 
     /// Returns why a node with this configuration cannot enforce a value, or nil if it can.
@@ -123,6 +121,15 @@ package enum Policy: String, CaseIterable, Sendable {
             result.server.wellKnown =
                 common.isEmpty ? nil : "{" + common.joined(separator: ", ") + "}"
         }
+    }
+}
+
+extension Setting {
+    /// Returns the value in the syntax of `--set`.
+    func plainValue(in root: Root) -> String {
+        let text = show(root)
+        guard let node = try? YAMLNode.parse(text), !node.isNull else { return "" }
+        return node.string ?? node.sequence?.compactMap(\.string).joined(separator: ", ") ?? text
     }
 }
 

@@ -24,6 +24,7 @@ package enum AlertKind: String, Sendable, CaseIterable {
     case backupDamaged = "backup_damaged"
     case backupWindowShortened = "backup_window_shortened"
     case drillFailed = "drill_failed"
+    case restoreIncomplete = "restore_incomplete"
     case integrationFailing = "integration_failing"
     case connectionsRefused = "connections_refused"
     case removalsHeld = "removals_held"
@@ -48,6 +49,7 @@ package enum AlertKind: String, Sendable, CaseIterable {
             .ldapSyncFailing, .emailFailing, .scimTokenEnding, .mediaStoreFailing,
             .mediaStoreDamaged:
             .lowest
+        case .restoreIncomplete: FeatureLevel(3)
         }
     }
 }

@@ -11,6 +11,16 @@ struct RestoredGroups: Sendable {
     /// The facts that would delete all restored rows.
     var removals: [Fact] { restored.keys.map(Fact.groupChanged) }
 
+    /// The links that open a private room unless the restore pauses them, as their removals.
+    var pausableLinks: [GroupChanged] {
+        restored.compactMap { key, change in
+            guard case .link(_, _, let old?) = change,
+                case .link(_, _, let new?) = later[key] ?? change
+            else { return nil }
+            return old.opensPrivateRoom && new.opensPrivateRoom ? key : nil
+        }
+    }
+
     mutating func recordRestored(_ change: GroupChanged) {
         restored[change.removal] = change == change.removal ? nil : change
     }

@@ -102,6 +102,11 @@ extension StateReader {
         try self[keys.groupMember(id, user)] != nil
     }
 
+    /// Returns the link of a group to a room, if there is one.
+    package func groupLink(_ id: UserGroupID, _ room: RoomID) throws -> GroupLinkRow? {
+        try self[keys.groupLink(id, room)]
+    }
+
     /// Returns the links of a group, each with the ID of its room.
     package func groupLinks(_ id: UserGroupID) throws -> [(name: RoomID, row: GroupLinkRow)] {
         try named(keys.groupLinks(id), as: RoomID.self)

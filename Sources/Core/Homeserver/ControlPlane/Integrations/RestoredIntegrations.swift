@@ -13,6 +13,13 @@ struct RestoredIntegrations: Sendable {
 
     var ids: [IntegrationID] { Array(rows.keys) }
 
+    /// The integrations that the restore neither removes nor leaves paused.
+    var activeIDs: [IntegrationID] {
+        ids.sorted().filter { id in
+            rows[id]?.isPaused == false && (later[id].map { $0.row?.isPaused == false } ?? true)
+        }
+    }
+
     mutating func recordRestored(_ change: IntegrationSet) { rows[change.id] = change.row }
 
     mutating func recordLater(_ change: IntegrationSet) {

@@ -31,14 +31,34 @@ extension SetPolicy {
 
 /// The calculation of the security policies after a point-in-time restore. The value at the restore
 /// point and the latest value both apply.
-struct RestoredPolicies: Sendable {
+package struct RestoredPolicies: Sendable {
     var atRestorePoint: [ByteString: PolicyRow] = [:]
     var latest: [ByteString: PolicyRow] = [:]
+    var settings: (atRestorePoint: RecordedSettingsRow?, latest: RecordedSettingsRow?)
+    /// The values that replace those in `values`, because the recorded settings are stricter.
+    package var replacements: [ByteString: [String]] = [:]
+
+    /// The recorded settings that apply together, oldest first.
+    package var recordedSettings: [[ByteString: String]] {
+        [settings.atRestorePoint, settings.latest].compactMap { $0?.values }
+    }
+
+    /// The values of each stored security policy after the restore.
+    package var values: [ByteString: [String]] {
+        atRestorePoint.mapValues(\.values).merging(narrowed) { $1 }
+    }
+
+    private var narrowed: [ByteString: [String]] {
+        latest.mapValues { row in
+            let restored = atRestorePoint[row.name]?.values ?? [""]
+            return row.values.filter { !restored.contains($0) } + restored
+        }
+    }
 
     var facts: [Fact] {
-        latest.sorted { $0.key < $1.key }.map { name, row -> Fact in
-            let restored = atRestorePoint[name]?.values ?? [""]
-            let values = row.values.filter { !restored.contains($0) } + restored
+        narrowed.merging(replacements) { $1 }.sorted { $0.key < $1.key }.map {
+            name,
+            values -> Fact in
             let kept = Array(values.suffix(PolicyRow.valuesMax))
             return .policySet(PolicySet(PolicyRow(name, isSecurity: true, values: kept)))
         }

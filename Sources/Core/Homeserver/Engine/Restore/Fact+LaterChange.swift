@@ -58,7 +58,7 @@ extension Fact {
         case .media(.keepPurge(let fact)): return (.purge, ByteString(fact.userID))
         case .media(.keepDeferredPurge): return (.purge, nil)
         case .undo, .keepAuditLog, .keepKeys, .keepFinalization, .followRoom, .stopBackups, .outbox,
-            .keepHeldLocks, .revokeJoinToken:
+            .keepHeldLocks, .revokeJoinToken, .narrowSettings:
             return nil
         }
     }

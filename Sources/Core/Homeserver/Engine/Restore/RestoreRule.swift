@@ -38,6 +38,8 @@ package enum RestoreRule: Sendable {
     case narrowIPRules(IPRulesChanged)
     /// The restored value and the latest value of a security policy both apply.
     case narrowPolicy(PolicyRow)
+    /// The restored server applies the strictest of the restored, the latest and its own settings.
+    case narrowSettings(RecordedSettingsRow)
     /// A restored integration gets its latest secrets and settings, and stays removed or paused.
     case keepIntegration(IntegrationSet)
     /// Agents are stopped if they were stopped at the restore point or in the latest state.

@@ -45,9 +45,10 @@ package struct RestoredChanges {
     private var receivedLocks: Set<LockRequested> = []
     private var roles = RestoredRoles()
     private var ipRules = RestoredIPRules()
-    private var policies = RestoredPolicies()
+    package var policies = RestoredPolicies()
     private var integrations = RestoredIntegrations()
-    private var backupTargets: Set<ByteString> = []
+    /// Whether each target is in use at the restore point.
+    private var backupTargets: [ByteString: Bool] = [:]
     private var joinTokens: [ByteString: JoinToken] = [:]
     /// The discarded facts of the control partition, which a later Raft snapshot must not repeat.
     private var discardedControlFacts: Set<Fact> = []
@@ -132,8 +133,9 @@ package struct RestoredChanges {
         case .cancelApproval(let change): roles.recordRestored(change)
         case .narrowIPRules(let change): ipRules.recordRestored(change)
         case .narrowPolicy(let row): policies.atRestorePoint[row.name] = row
+        case .narrowSettings(let row): policies.settings.atRestorePoint = row
         case .keepIntegration(let change): integrations.recordRestored(change)
-        case .stopBackups(let plan): backupTargets.insert(ByteString(plan.target))
+        case .stopBackups(let plan): backupTargets[ByteString(plan.target)] = plan.plan != nil
         case .revokeJoinToken(let change): joinTokens[ByteString(change.name)] = change.token
         case .sessions(let rule): sessions[partition, default: .init()].recordRestored(rule)
         case .undo, .keepQuarantine, .keepAuditLog, .keepKeys, .keepAgentsStopped, .keepHold,
@@ -329,6 +331,7 @@ package struct RestoredChanges {
             laterErasures[ByteString(change.id)] = change.row?.neverExpires == true ? change : nil
         case .narrowIPRules(let change): ipRules.recordLater(change)
         case .narrowPolicy(let row): policies.latest[row.name] = row
+        case .narrowSettings(let row): policies.settings.latest = row
         case .keepFinalization(let change): require(change.level)
         case .keepIntegration(let change): integrations.recordLater(change)
         case .keepAgentsStopped(let change): integrations.recordLater(change)
@@ -490,6 +493,12 @@ package struct RestoredChanges {
             }
     }
 
+    /// The backups that the restore stops, and what it pauses if it pauses the integrations.
+    package var activeWork: (hasBackups: Bool, integrations: [IntegrationID], links: [GroupChanged])
+    {
+        (backupTargets.values.contains(true), integrations.activeIDs, groups.pausableLinks)
+    }
+
     /// Makes the server refuse all clients until an administrator changes the IP rules.
     package mutating func denyAllAddresses() { ipRules.denyAll() }
 
@@ -512,7 +521,7 @@ package struct RestoredChanges {
         }
         facts += keptErasures.map { Fact.approvalSet($0) }
         if pausingExpiry { facts.append(.expiryPauseSet(ExpiryPauseSet(isPaused: true))) }
-        facts += backupTargets.sorted().map {
+        facts += backupTargets.keys.sorted().map {
             Fact.backupPlanSet(BackupPlanSet(target: $0.raw, plan: nil))
         }
         facts += joinTokens.keys.sorted().map {

@@ -177,6 +177,8 @@ struct SnapshotFacts {
             return .approvalSet(ApprovalSet(id: id, row: try ApprovalRow(Array(value))))
         case .ipRuleSet: return .ipRulesChanged(IPRulesChanged(try IPRuleSet(Array(value))))
         case .policy: return .policySet(PolicySet(try PolicyRow(Array(value))))
+        case .recordedSettings:
+            return .settingsRecorded(SettingsRecorded(try RecordedSettingsRow(Array(value))))
         case .integration: return .integrationSet(IntegrationSet(try IntegrationRow(Array(value))))
         case .agentsStopped:
             // A longer key records the last stop, and remains after the agents are resumed.
