@@ -50,6 +50,7 @@ package enum BackupReaderTarget {
                 "Summary round trip"
             )
         }
+        _ = Parity.rebuild(with: input, bytesMax: 1 << 20) { Array(input.prefix($0)) }
         _ = try? RecoveryFile(RecoveryFile.text(decoding: input))
         _ = try? RemoteSettings(section: String(decoding: input, as: UTF8.self))
     }

@@ -64,6 +64,51 @@ final class BackupDamageTests {
         #expect(try read(isStrict: false) == older)
     }
 
+    @Test("A manifest without a copy is rebuilt from its parity")
+    func manifestParity() throws {
+        var latest = newest
+        latest.number += 1
+        try target.write(latest, signedBy: signer, withCopy: false)
+        let name = BackupTarget.name(of: latest)
+        #expect(try read() == latest && target.rebuiltFiles.isEmpty)
+        var bytes = try #require(try target.storage.read(name))
+        bytes[bytes.count / 2] ^= 1
+        try target.storage.write(bytes, as: name)
+        #expect(try read() == latest && target.rebuiltFiles == [name])
+        try target.storage.remove(name)
+        #expect(try read() == latest)
+        #expect(try target.damagedManifests(upTo: latest, signedBy: signer.trust) == [name])
+
+        // The signature rejects a parity file that is consistent with other contents.
+        try target.storage.write(bytes, as: name)
+        try target.storage.write(Parity.encode(bytes), as: name + Parity.suffix)
+        #expect(throws: ArchiveError.self) { try self.read() }
+        #expect(try read(isStrict: false) == newest)
+    }
+
+    @Test("An invalid parity file without a manifest does not hide the earlier manifests")
+    func strayParity() throws {
+        var later = newest
+        later.number += 1
+        try target.storage.write([1], as: BackupTarget.name(of: later) + Parity.suffix)
+        #expect(try read(isStrict: false) == newest)
+    }
+
+    @Test("An old manifest is deleted with its parity, which does not count as a manifest")
+    func oldManifestParity() throws {
+        var latest = newest
+        var names: [String] = []
+        for _ in 0...BackupTarget.retainedManifests {
+            latest.number += 1
+            names.append(BackupTarget.name(of: latest))
+            try target.write(latest, signedBy: signer, withCopy: false)
+        }
+        try target.inquire(after: latest)
+        let expected =
+            [older, newest].map(BackupTarget.name(of:)) + [names[0], names[0] + Parity.suffix]
+        #expect(try target.oldManifests(before: latest, onlyOwnEra: false).sorted() == expected)
+    }
+
     @Test("A corrupt or missing ID is repaired, but not the ID from a takeover")
     func identity() throws {
         func repair() throws -> Bool {

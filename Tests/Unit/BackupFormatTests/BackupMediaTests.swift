@@ -49,6 +49,31 @@ struct BackupMediaTests {
         #expect(!other.has(names[1]))
     }
 
+    @Test("A missing small blob and a corrupt large blob are restored from their parity")
+    func parity() throws {
+        let path = NSTemporaryDirectory() + "/media-\(UUID().uuidString)"
+        defer { try? FileManager.default.removeItem(atPath: path) }
+        try FileManager.default.createDirectory(atPath: path, withIntermediateDirectories: true)
+        let (node, restored) = try (BlobDirectory(path + "/node"), BlobDirectory(path + "/new"))
+        let target = BackupTarget(DirectoryStorage(path + "/target"))
+        _ = try target.prepare(id: [1])
+        for size in [1_000, 300_000] {
+            var writer = try node.begin(under: SecretKey([UInt8](repeating: 7, count: 32)))
+            try writer.append([UInt8](repeating: 1, count: size))
+            let blob = try writer.finish()
+            try target.put(blob, from: node)
+            let file = URL(fileURLWithPath: "\(path)/target/media/\(blob)")
+            var bytes = try Data(contentsOf: file)
+            bytes[size / 2] ^= 1
+            try size > 1_000 ? bytes.write(to: file) : FileManager.default.removeItem(at: file)
+            #expect(try !target.isIntact(blob, bytes: bytes.count))
+            #expect(try target.copy(blob, bytes: bytes.count, to: restored))
+            #expect(try restored.file(blob).digest() == blob)
+            try target.remove(blob)
+            #expect(try target.media().isEmpty)
+        }
+    }
+
     @Test("A corrupt blob is not backed up and does not overwrite a good copy")
     func corruptBlob() throws {
         let path = NSTemporaryDirectory() + "/media-\(UUID().uuidString)"

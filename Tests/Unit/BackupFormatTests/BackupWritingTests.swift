@@ -26,7 +26,7 @@ final class BackupWritingTests {
     @discardableResult
     private func store(after chain: BackupChain, term: UInt64) throws -> BackupObject {
         let object = chain.next(by: BackupChain.Writer(term: term))
-        for name in object.names { try target.storage.write([1], as: name) }
+        for name in object.allNames { try target.storage.write([1], as: name) }
         return object
     }
 
@@ -51,7 +51,27 @@ final class BackupWritingTests {
         let earlier = try store(after: manifest.bases[0].chain, term: term - 1)
         try store(after: manifest.bases[0].chain, term: term)
         #expect(try target.unlisted(by: manifest, hasUnfinishedBase: true).isEmpty)
-        #expect(try target.unlisted(by: manifest).map(\.name) == [earlier.name])
+        #expect(try target.unlisted(by: manifest).map(\.name).sorted() == earlier.allNames)
+    }
+
+    @Test("Parity is deleted when no restore needs its object, and not before")
+    func parity() throws {
+        let expired = try store(after: BackupChain(.merged), term: term)
+        try store(after: manifest.merged, term: term)
+        try store(after: BackupChain(.base), term: term)
+        let small = try store(after: manifest.log, term: term)
+        manifest.log.add(small)
+        #expect(try target.unlisted(by: manifest).isEmpty)
+
+        manifest.merged.removeObjects(before: 2)
+        #expect(try target.unlisted(by: manifest).map(\.name).sorted() == expired.allNames)
+        try target.storage.remove(expired.name)
+        #expect(try target.unlisted(by: manifest).map(\.name) == [expired.name + "-ec"])
+        try target.storage.remove(expired.name + "-ec")
+
+        manifest.replacedLog = [.init(manifest.log, at: 2_000)]
+        manifest.log = manifest.log.successor
+        #expect(try target.unlisted(by: manifest).map(\.name) == [small.name + "-ec"])
     }
 
     @Test("Progress is accepted only with its signer, its scope and all its objects")

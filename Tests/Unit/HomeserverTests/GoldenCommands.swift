@@ -41,7 +41,7 @@ struct GoldenCommand: Sendable, CustomStringConvertible {
         + GoldenAccountHomes.commands
         + GoldenGroups.commands + GoldenEmail.commands
         + [GoldenAssistantUsage.command] + GoldenProposals.commands + GoldenAgentGrants.commands
-        + GoldenCredentialHashes.commands
+        + GoldenCredentialHashes.commands + [GoldenRecordedSettings.command]
 
     private static let rooms: [GoldenCommand] = [
         GoldenCommand(

@@ -77,7 +77,7 @@ struct GoldenFact: Sendable, CustomStringConvertible {
         + GoldenAccountHomes.facts
         + GoldenGroups.facts + GoldenEmail.facts
         + [GoldenAssistantUsage.fact] + GoldenProposals.facts + [GoldenAgentGrants.fact]
-        + GoldenCredentialHashes.facts
+        + GoldenCredentialHashes.facts + [GoldenRecordedSettings.fact]
 
     private static let rooms: [GoldenFact] = [
         GoldenFact(

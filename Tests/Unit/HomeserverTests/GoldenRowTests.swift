@@ -204,6 +204,7 @@ struct GoldenRowTests {
         )
         try check(GroupRow(since: LogIndex(5), group: [1, 2]), "010000000000000005020102")
         try check(GoldenAdminAccess.policy, "01" + GoldenAdminAccess.policyHex)
+        try check(GoldenRecordedSettings.row, "01" + GoldenRecordedSettings.rowHex)
         try check(AlertSilences([AlertKey(.test, "a"): 300]), "0101" + "04746573740161" + "ac02")
         try check(
             CommandResultRow(expiresAt: time, result: CommandResult.done.encoded),

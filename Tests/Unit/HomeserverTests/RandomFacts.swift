@@ -47,6 +47,10 @@ struct RandomFacts {
         var facts = (0..<below(4)).map { _ in fact() } + [commandResult()]
         if index.raw.isMultiple(of: 30) { facts += GoldenAccountHomes.facts.map(\.fact) }
         if index.raw.isMultiple(of: 31) { facts += GoldenImport.facts.map(\.fact) }
+        if index.raw.isMultiple(of: 37) {
+            let row = RecordedSettingsRow(["a": "\(index.raw)"])
+            facts.append(.settingsRecorded(SettingsRecorded(row)))
+        }
         let store = Fact.mediaStoreSet(MediaStoreSet(index.raw % 3 == 1 ? nil : .golden))
         let keys = Fact.deviceListReceived(DeviceListReceived(userID: "@a:t", sequence: index.raw))
         let recovery = Fact.regionRecoverySet(.init(.init(number: index.raw, region: "r")))

@@ -349,6 +349,44 @@ struct RestoreRuleTests {
         #expect(appended(before: [open], later: [closed]) == [closed])
     }
 
+    @Test(
+        "The recorded settings at the restore point and the latest ones both apply",
+        arguments: [false, true]
+    )
+    func recordedSettings(isSnapshot: Bool) throws {
+        func records(_ values: String...) -> [Fact] {
+            values.map { .settingsRecorded(SettingsRecorded(RecordedSettingsRow(["a": $0]))) }
+        }
+        var changes = RestoredChanges()
+        let (before, later) = (records("first", "restored"), records("between", "latest"))
+        if isSnapshot {
+            try ProjectedRows(before).forEach {
+                try changes.recordRestored(rowOf: $0, &$1, $2, of: .control)
+            }
+            try ProjectedRows(before + later).forEach {
+                try changes.recordLater(rowOf: $0, &$1, $2, of: .control)
+            }
+        } else {
+            for fact in before { changes.restore(fact) }
+            for fact in later { changes.later(fact) }
+        }
+        #expect(changes.policies.recordedSettings == [["a": "restored"], ["a": "latest"]])
+    }
+
+    @Test("A policy that the recorded settings require replaces the restored values")
+    func replacedPolicy() {
+        func policy(_ name: ByteString, _ values: String...) -> Fact {
+            .policySet(PolicySet(PolicyRow(name, isSecurity: true, values: values)))
+        }
+        var changes = RestoredChanges()
+        changes.restore(policy("a", "old"))
+        changes.later(policy("a", "new"))
+        #expect(changes.policies.values == ["a": ["new", "old"]])
+        changes.policies.replacements = ["a": ["strict"], "b": ["added"]]
+        let kept = changes.control.filter { $0.payload is PolicySet }
+        #expect(kept == [policy("a", "strict"), policy("b", "added")])
+    }
+
     @Test("Backup targets are stopped")
     func controlPartition() {
         let plan = BackupPlan(recipient: [9], id: [7], startedAt: 1)
