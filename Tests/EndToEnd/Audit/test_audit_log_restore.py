@@ -7,7 +7,7 @@ import time
 import pytest
 
 from harness.admin_commands import audit_entries
-from harness.backups import restore, wait_for_backup
+from harness.backups import FAST_RETRY, restore, wait_for_backup
 from harness.browser import Browser
 from harness.defaults import FEW, PASSWORD
 from harness.eventually import eventually
@@ -62,7 +62,7 @@ def test_audit_log_keeps_its_newest_entry_across_repeated_restores(context):
         before = audit_entries(node)
         wait_for_backup(node)
         node.stop()
-        node = _restored(context, f"restored{number}", FEW, key, moment)
+        node = _restored(context, f"restored{number}", FAST_RETRY, key, moment)
         assert audit_entries(node)[: len(before)] == before, f"restore {number} has a different audit log"
         restore_entries = [
             (one["outcome"], one["timeline"]) for one in audit_entries(node, "cluster.restore") if "timeline" in one

@@ -1,8 +1,7 @@
-"""Backups with missing or corrupt files: the background repair, and the fallbacks of a restore."""
+"""Backups with damage beyond the parity: the background repair, and the fallbacks of a restore."""
 
 import json
 import shutil
-from pathlib import Path
 
 import pytest
 
@@ -13,8 +12,10 @@ from harness.backups import (
     key_copies,
     restore,
     restore_point,
+    stored_files,
     verify_backup,
     wait_for_backup,
+    without_parity,
 )
 from harness.cluster import Cluster
 from harness.eventually import eventually
@@ -34,11 +35,15 @@ def _settings(**testing):
 def _corrupt(file):
     data = bytearray(file.read_bytes())
     data[len(data) // 2] ^= 1
-    file.write_bytes(data)
+    without_parity(file).write_bytes(data)
+
+
+def _delete(file):
+    without_parity(file).unlink()
 
 
 def _newest(target, kind):
-    return max((target / kind).glob("[0-9a-f]*[0-9a-f]"))
+    return stored_files(target / kind)[-1]
 
 
 def _status_of(call):
@@ -109,7 +114,7 @@ class Server:
 def test_deleted_backup_file_is_uploaded_again(context):
     server = Server(context, context.node(settings=_settings(backup_check_seconds=1)).start())
     file = _newest(server.target, "media")
-    file.unlink()
+    _delete(file)
     eventually(file.exists, "the file is uploaded again", 30)
     server.await_repair(0, "the file")
 
@@ -128,7 +133,7 @@ def test_backup_repairs_a_corrupt_and_a_deleted_object_of_every_kind(context):
     server.node.cli("cluster", "transfer-leadership", str(other))
     eventually(lambda: list(target.glob("merged/0*")), "the small objects are merged", 60)
     for kind in ("merged", "log", "base", "keys", "media", "manifests", "backup-id", "erased-keys"):
-        for damage in (_corrupt, Path.unlink):
+        for damage in (_corrupt, _delete):
             server.send()
             found = server.check()["damaged_files_found"]
             file = _newest(target, kind) if (target / kind).is_dir() else target / kind
@@ -151,7 +156,7 @@ def test_copies_of_a_key_set_repair_each_other_and_expire_together(context):
     server = Server(context, context.node(settings=_settings(backup_check_seconds=1)).start())
     copies = key_copies(_newest(server.target, "keys"))
     for file in copies:
-        for damage in (_corrupt, Path.unlink):
+        for damage in (_corrupt, _delete):
             found = server.check()["damaged_files_found"]
             damage(file)
             server.await_repair(found, file.name)
@@ -171,7 +176,7 @@ def test_copies_of_a_key_set_repair_each_other_and_expire_together(context):
 def test_backup_on_an_rclone_remote_repairs_itself(context):
     serve_webdav(context, context.scratch)
     server = Server(context, context.node(settings=_settings(backup_check_seconds=1)).start(), "away:target")
-    for kind, damage in (("log", _corrupt), ("media", _corrupt), ("base", Path.unlink), ("keys", Path.unlink)):
+    for kind, damage in (("log", _corrupt), ("media", _corrupt), ("base", _delete), ("keys", _delete)):
         messages = server.send()
         found = server.check()["damaged_files_found"]
         damage(_newest(server.target, kind))
@@ -189,7 +194,7 @@ def test_base_backup_supersedes_a_lost_object_and_a_restore_falls_back_to_an_old
     await_snapshots(server.node)
     first = _newest(server.target, "base")
     good = first.read_bytes()
-    first.unlink()
+    _delete(first)
     server.await_repair(0, "the base backup")
     assert server.check()["lost_objects"] == 1
     eventually(lambda: ("backup_damaged", str(server.target)) in firing(server.node), "an alert reports the lost history")
@@ -215,7 +220,7 @@ def test_restore_falls_back_to_a_second_target_and_reports_missing_files(context
         log, media = _newest(damaged, "log"), _newest(intact, "media")
         good = {file: file.read_bytes() for file in (log, media)}
         _corrupt(log)
-        media.unlink()
+        _delete(media)
         done = server.check_restore(messages)
         assert json.loads(done.stdout)["result"]["source"] == str(intact)
         for file, data in good.items():
@@ -240,14 +245,14 @@ def test_restore_passes_a_gap_only_on_request_and_then_ends_sessions(context):
     early = server.send()
     moment = restore_point()
     server.send()
-    before = set((server.target / "log").iterdir())
+    before = set(stored_files(server.target / "log"))
     thief.post("/_matrix/client/v3/logout", {})
     server.send()
-    gap = set((server.target / "log").iterdir()) - before
+    gap = set(stored_files(server.target / "log")) - before
     messages = server.send()
     server.node.kill()
     for file in gap:
-        file.unlink()
+        _delete(file)
 
     _, done = server.attempt()
     assert done.returncode == 78 and "log entries between" in done.stderr, done
@@ -272,18 +277,18 @@ def test_restore_passes_a_gap_only_on_request_and_then_ends_sessions(context):
 def test_name_of_an_account_that_is_lost_in_a_gap_stays_taken(context):
     server = Server(context, context.node(settings=_settings()).start())
     server.send()
-    before = set((server.target / "log").iterdir())
+    before = set(stored_files(server.target / "log"))
     eve = Client.register(server.node.port, "eve")
     server.node.cli("user", "create", "fred", "--generate-password")
     server.send()
-    gap = set((server.target / "log").iterdir()) - before
+    gap = set(stored_files(server.target / "log")) - before
     server.node.cli("role", "assign", "fred", "administrator")
     invite(server.anna, server.room, eve.user)
     eve.join(server.room)
     server.send()
     server.node.kill()
     for file in gap:
-        file.unlink()
+        _delete(file)
 
     node, _ = server.restored(accept_loss=True)
     for name in ("eve", "fred"):

@@ -9,7 +9,15 @@ import time
 import pytest
 
 from harness import clock, write_ahead
-from harness.backups import FAST_RETRY, backup_status, restore, verify_backup, wait_for_backup
+from harness.backups import (
+    FAST_RETRY,
+    backup_status,
+    restore,
+    stored_files,
+    verify_backup,
+    wait_for_backup,
+    without_parity,
+)
 from harness.cluster import Cluster
 from harness.compiler import compile_c
 from harness.corruption import with_flipped_bit
@@ -169,13 +177,13 @@ def test_backup_objects_that_are_swapped_stale_forged_or_from_another_server_are
     node.kill()
     foreign = _create_backup_of_another_server(context, key)
 
-    keys, log = (sorted((target / kind).iterdir()) for kind in ("keys", "log"))
+    keys, log = (stored_files(target / kind) for kind in ("keys", "log"))
     forged = log[-1].read_bytes()
     cases = {
         "exchanged": {log[-1]: log[-2].read_bytes(), log[-2]: log[-1].read_bytes()},
         "older records": {log[-1]: log[0].read_bytes()},
         "older keys": dict.fromkeys(keys[-2:], keys[0].read_bytes()),
-        "foreign records": {log[-1]: next((foreign / "log").iterdir()).read_bytes()},
+        "foreign records": {log[-1]: stored_files(foreign / "log")[0].read_bytes()},
         "foreign keys": dict.fromkeys(keys[-2:], next((foreign / "keys").iterdir()).read_bytes()),
         "forged": {log[-1]: with_flipped_bit(forged, -1)},
     }
@@ -183,7 +191,7 @@ def test_backup_objects_that_are_swapped_stale_forged_or_from_another_server_are
     for name, changes in cases.items():
         good = {file: file.read_bytes() for file in changes}
         for file, content in changes.items():
-            file.write_bytes(content)
+            without_parity(file).write_bytes(content)
         new = context.node(name.replace(" ", "-"), settings=FEW)
         for result, status in ((verify_backup(key), 2), (restore(new, key), 78)):
             names = [f"{file.parent.name}/{file.name}" for file in changes]
@@ -370,7 +378,7 @@ def _lose_keys(node):
     loss_ids = [row["loss_id"] for row in found]
     assert any(word.startswith("keys:") for word in loss_ids), loss_ids
     stderr = node.cli("log", "accept-loss", *offline, check=False).stderr
-    assert "warbler setup --restore" in stderr, stderr
+    assert "warbler restore" in stderr, stderr
     node.cli("log", "accept-loss", "--confirm-loss", *loss_ids, *offline)
     (node.data / "loss-accepted").unlink()
 

@@ -18,6 +18,7 @@ from harness import media
 from harness.backup_thief import BackupThief
 from harness.backups import (
     FAST_RETRY,
+    PARITY,
     backup_status,
     export_snapshot,
     restore,
@@ -215,7 +216,7 @@ def test_following_the_page_restores_everything_from_before_the_attack(context, 
         remote.client().list_object_versions(Bucket=remote.bucket, Prefix=f"chat/{name}")["Versions"]
         for name in ("manifest-copy", "manifests/")
     )
-    assert len(copies) < len(manifests) - 1
+    assert len(copies) < sum(not one["Key"].endswith(PARITY) for one in manifests) - 1
     context.transport, thief = plain, BackupThief(a)
     plant = _destroy(remote, thief)
     refusing = context.node("refusing", settings=FEW)

@@ -9,7 +9,7 @@ import sys
 
 import pytest
 
-from harness.backups import restore, wait_for_backup
+from harness.backups import PARITY, restore, stored_files, wait_for_backup, without_parity
 from harness.corruption import with_flipped_bit
 from harness.defaults import FEW
 from harness.lazy import LazyModule
@@ -26,7 +26,7 @@ boto3 = LazyModule("boto3")
 def _check_backup_and_restore(context, path, corrupt_object):
     """Backs up a node to a remote, deletes the node's data and restores it.
 
-    `corrupt_object` modifies one object on the remote.
+    `corrupt_object` damages one object on the remote beyond repair.
     """
     node = context.node("one", settings=FEW).start()
     anna = Client.register(node.port, "anna")
@@ -102,6 +102,7 @@ def test_backup_to_authenticated_s3_restores_the_server(context):
             name = listed[0]["Key"]
             good = s3.get_object(Bucket="backups", Key=name)["Body"].read()
             s3.put_object(Bucket="backups", Key=name, Body=with_flipped_bit(good, 900))
+            s3.delete_object(Bucket="backups", Key=name + PARITY)
 
         _check_backup_and_restore(context, "backups/chat", corrupt_object)
     finally:
@@ -116,7 +117,7 @@ def test_backup_over_sftp_restores_the_server(context):
     directory = context.scratch / "far" / "away"
 
     def corrupt_object():
-        file = sorted((directory / "log").iterdir())[0]
+        file = without_parity(stored_files(directory / "log")[0])
         file.write_bytes(with_flipped_bit(file.read_bytes(), 900))
 
     _check_backup_and_restore(context, str(directory), corrupt_object)

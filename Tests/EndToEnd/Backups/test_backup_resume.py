@@ -8,7 +8,7 @@ import pytest
 
 from harness import media
 from harness.alerts import alert_list
-from harness.backups import backup_status, restore, restore_point, wait_for_backup
+from harness.backups import FAST_RETRY, backup_status, restore, restore_point, wait_for_backup
 from harness.defaults import FEW
 from harness.doctor import finding_of, run_doctor
 from harness.eventually import eventually
@@ -83,9 +83,11 @@ def test_restore_at_a_terminal_takes_the_target_over_only_after_yes(context):
     output = trial.restore_at_terminal(key, "[yes/no]", [""])
     assert "warbler backup resume" in output and "After an attack, do not resume" in output
     assert not backup_status(trial)["targets"] and backup_status(original)["healthy"]
+    original.stop()
     real.restore_at_terminal(key, "[yes/no]", ["yes"])
     wait_for_backup(real)
-    assert "taken it over" in backup_status(original)["targets"][0]["error"]
+    original.start()
+    eventually(lambda: "taken it over" in str(backup_status(original)["targets"]), "the original has lost the target")
 
 
 @pytest.mark.timeout(120)
@@ -93,7 +95,7 @@ def test_unmounted_target_is_not_created_and_does_not_block_the_other_one(contex
     lost, kept = context.scratch / "lost", context.scratch / "kept"
     original, key, *_ = _backed_up(context, lost, kept)
     original.stop()
-    new = context.node("new", settings=FEW)
+    new = context.node("new", settings=FAST_RETRY)
     assert restore(new, key).returncode == 0
     lost.rename(context.scratch / "away")
     done = new.start().cli("backup", "resume", "--recovery-file", str(key), check=False)

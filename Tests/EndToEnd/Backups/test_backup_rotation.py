@@ -7,7 +7,15 @@ import time
 import pytest
 
 from harness.backup_thief import BackupThief
-from harness.backups import FAST_RETRY, backup_status, block_next_base_backup, restore, wait_for_backup
+from harness.backups import (
+    FAST_RETRY,
+    backup_status,
+    block_next_base_backup,
+    restore,
+    stored_files,
+    wait_for_backup,
+    without_parity,
+)
 from harness.cluster import Cluster
 from harness.defaults import FEW
 from harness.eventually import eventually
@@ -34,7 +42,7 @@ def _wait_until_advanced(node):
 
 
 def _restored(context, name, key, place, moment=None, has_stolen_signature=False, **options):
-    node = context.node(name, settings=FEW)
+    node = context.node(name, settings=FAST_RETRY)
     result = restore(node, key, place, moment, **options)
     assert result.returncode == 0, result.stderr
     assert ("the thief may have forged it" in result.stderr) == has_stolen_signature, result.stderr
@@ -75,7 +83,7 @@ def test_timelines_with_different_generations_share_a_target(context):
     eventually(lambda: time.time() > end + 1, "the second of the restore point has ended")
 
     # This timeline lacks the generations with which the objects in the target are encrypted.
-    second = context.node("second", settings={**FEW, "testing": {"backup_check_seconds": 2}})
+    second = context.node("second", settings={**FEW, "testing": {"backup_check_seconds": 2, "backup_retry_seconds": 1}})
     assert restore(second, key, snapshot).returncode == 0
     second.start().cli("backup", "start", str(target), *option)
     wait_for_backup(second)
@@ -215,7 +223,7 @@ def test_thief_can_neither_read_nor_forge_later_backups(context):
     a.cli("backup", "stop", str(stopped))
     c.kill()
     thief = BackupThief(c)
-    (first_base,) = target.glob("base/*")
+    first_base = stored_files(target / "base")[0]
     assert thief.can_read(first_base) and f"signer {thief.public}" in key.read_text()
 
     cluster.wait_until(lambda seen: seen["failure_tolerance"] == 0)
@@ -240,7 +248,7 @@ def test_thief_can_neither_read_nor_forge_later_backups(context):
 
     # The pins cover the objects, because an unchanged manifest would accept a forged one.
     forged = shutil.copytree(stopped, context.scratch / "forged-object")
-    thief.forge_object(next(forged.glob("base/*")), (forged / "manifest-copy").read_bytes())
+    thief.forge_object(without_parity(stored_files(forged / "base")[0]), (forged / "manifest-copy").read_bytes())
     assert _verify(old_key, forged).returncode == 0
     assert "signature is invalid" in restore(context.node("refusing", settings=FEW), key, forged).stderr
 

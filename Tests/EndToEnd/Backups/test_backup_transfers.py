@@ -7,7 +7,15 @@ from contextlib import suppress
 
 import pytest
 
-from harness.backups import FAST_RETRY, backup_status, control_leader, restore, verify_backup, wait_for_backup
+from harness.backups import (
+    FAST_RETRY,
+    backup_status,
+    control_leader,
+    restore,
+    stored_files,
+    verify_backup,
+    wait_for_backup,
+)
 from harness.cluster import Cluster
 from harness.context import child_pids
 from harness.defaults import FEW
@@ -180,7 +188,7 @@ def test_base_backup_completes_although_no_leader_lasts_long_enough(context):
 
     def terms():
         counts = Counter()
-        for file in remote.directory.glob("base/*"):
+        for file in stored_files(remote.directory / "base"):
             # A term's first object can contain only the new entries of the control partition.
             with suppress(FileNotFoundError):
                 counts[file.name.split("-")[1]] += file.stat().st_size > 100_000
@@ -222,7 +230,7 @@ def test_interrupted_base_backup_keeps_its_objects_and_does_not_delay_messages(c
     remote.proxy.bytes_per_second = 500_000
     key = _start_backup(context, node, remote)
     # The first object holds the control partition, and the second the beginning of the Raft snapshot.
-    files = eventually(lambda: sorted(remote.directory.glob("base/*")), "two objects are stored", 60, until=lambda found: len(found) == 4)
+    files = eventually(lambda: stored_files(remote.directory / "base"), "two objects are stored", 60, until=lambda found: len(found) == 4)
     remote.proxy.bytes_per_second = 30_000
     kept = {file: file.read_bytes() for file in files[: 1 if fault == "new_raft_snapshot" else 2]}
     if fault == "new_raft_snapshot":
@@ -278,4 +286,5 @@ def test_cycle_makes_the_documented_number_of_requests(context):
     starts = eventually(cycles, "35 cycles have run", 180, until=lambda found: len(found) > 35, interval=0.5)
     counts = Counter(method for method, _ in remote.proxy.requests[starts[19] : starts[35]])
     context.note(f"requests in 16 cycles: {dict(counts)}")
-    assert counts["PUT"] == 3 * 16 and counts.total() <= 6 * 16, counts
+    # A cycle writes an object, its parity, a manifest and its copy. Every fourth cycle looks for an inquiry.
+    assert counts["PUT"] == 4 * 16 and counts.total() <= 7 * 16 + 5, counts

@@ -7,7 +7,7 @@ import pytest
 
 from harness.admin_commands import audit_entries, wait_for_audit_entry
 from harness.alerts import firing
-from harness.backups import backup_status, control_leader, restore, wait_for_backup
+from harness.backups import backup_status, control_leader, restore, stored_files, wait_for_backup, without_parity
 from harness.cluster import Cluster
 from harness.defaults import FEW, REMOTE_ADMIN_SETTINGS
 from harness.eventually import eventually
@@ -173,7 +173,7 @@ def test_status_names_a_small_object_that_is_lost_after_the_node_has_truncated_i
     wait_for_backup(node)
     away = target.rename(context.scratch / "away")
     assert not list(away.glob("merged/*"))
-    min(away.glob("log/*[0-9]")).unlink()
+    without_parity(stored_files(away / "log")[0]).unlink()
     _send(anna, room, "during")
     end, partition = max((one["last_index"], number) for number, one in data_partitions(node).items())
     _, messages = _send(anna, room, "away", 300)
@@ -196,7 +196,7 @@ def test_shortening_the_window_shows_what_it_deletes_and_needs_approval(context)
     olga, otto = (RemoteUser(context, node, name).create_with_role("owner").log_in() for name in ("olga", "otto"))
     _, target = _start(context, node)
     assert backup_status(node)["window_days"] == 30
-    (first,) = target.glob("base/*")
+    first = stored_files(target / "base")[0]
 
     def preview():
         return olga.json("backup", "keep", "1", "--dry-run")["deletes"][0]
@@ -222,7 +222,7 @@ def test_shorter_window_deletes_nothing_if_it_is_cancelled_within_the_delay(cont
     a, b, c = cluster.nodes.values()
     a.cli("backup", "keep", "12")
     _, target = _start(context, a)
-    (first,) = target.glob("base/*")
+    first = stored_files(target / "base")[0]
 
     def keep(node, *words):
         return json.loads(node.cli("backup", "keep", *words, "--json").stdout)

@@ -10,7 +10,16 @@ from datetime import datetime, timezone
 
 import pytest
 
-from harness.backups import FAST_RETRY, backup_status, control_leader, restore, restore_point, wait_for_backup
+from harness.backups import (
+    FAST_RETRY,
+    backup_status,
+    control_leader,
+    restore,
+    restore_point,
+    stored_files,
+    wait_for_backup,
+    without_parity,
+)
 from harness.cluster import Cluster
 from harness.corruption import with_flipped_bit
 from harness.defaults import FEW, PASSWORD
@@ -63,7 +72,7 @@ def test_continuous_backup_restores_to_any_point_in_time(context):
         one.kill()
 
     for number, (moment, messages) in enumerate([*restore_points, (None, last)]):
-        new = context.node(f"new{number}", settings=FEW)
+        new = context.node(f"new{number}", settings=FAST_RETRY)
         result = restore(new, key, moment=moment)
         assert result.returncode == 0, result.stderr
         new.start()
@@ -86,7 +95,7 @@ def test_continuous_backup_restores_to_any_point_in_time(context):
     _branch(context, branch, anna, room, key, target, cluster)
     # The timeline from before the restore can be restored too, and no other server is writing
     # there.
-    other = context.node("other", settings=FEW)
+    other = context.node("other", settings=FAST_RETRY)
     result = restore(other, key, moment=restore_points[3][0])
     assert result.returncode == 0, result.stderr
     other.start()
@@ -171,10 +180,10 @@ def test_unusable_backup_target_stalls_the_backup_but_not_messaging(context):
     verify = ["backup", "verify", "--recovery-file", str(key)]
     assert subprocess.run([binary("warbler"), *verify], capture_output=True).returncode == 0
     wait_for_backup(node)  # An object is only required once a manifest lists it.
-    objects = sorted((target / "log").iterdir())
+    objects = stored_files(target / "log")
     original = objects[0].read_bytes()
     for bad in (original[:-1], with_flipped_bit(original, 500), None):
-        objects[0].unlink()
+        without_parity(objects[0]).unlink()
         if bad:
             objects[0].write_bytes(bad)
         result = restore(new, key)

@@ -8,7 +8,7 @@ import subprocess
 import pytest
 
 from harness import clock
-from harness.backups import backup_status, wait_for_backup, wait_for_drill
+from harness.backups import backup_status, parity_of, stored_files, wait_for_backup, wait_for_drill
 from harness.corruption import with_flipped_bit
 from harness.defaults import FEW
 from harness.matrix import Client
@@ -52,7 +52,10 @@ def test_weekly_restore_drill_detects_a_corrupt_backup_and_alerts(context):
     node.stop()
 
     # Eight days later, an object that has not been read since is corrupt in the target.
-    corrupt = max(target.glob("[lm]*/*"), key=lambda path: path.stat().st_size)
+    corrupt = max(stored_files(target / "log") + stored_files(target / "merged"), key=lambda path: path.stat().st_size)
+    # A missing parity file would make the background check read the object before the drill does.
+    parity = parity_of(corrupt)
+    parity.write_bytes(bytes(parity.stat().st_size))
     good = corrupt.read_bytes()
     corrupt.write_bytes(with_flipped_bit(good, -200))
     node.wrapper = clock.ahead(context, 8 * 24 * 3600)

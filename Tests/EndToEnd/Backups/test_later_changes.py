@@ -7,7 +7,7 @@ import pytest
 
 from harness.admin_api import AdminAPI
 from harness.audit_log import line
-from harness.backups import restore, restore_point, wait_for_backup
+from harness.backups import FAST_RETRY, restore, restore_point, wait_for_backup
 from harness.cluster import Cluster
 from harness.defaults import REMOTE_ADMIN_SETTINGS
 from harness.eventually import eventually
@@ -34,6 +34,7 @@ class Site:
 
     def __init__(self, context, count=1, release=Release.CURRENT, **settings):
         self.context, self.settings = context, REMOTE_ADMIN_SETTINGS | settings
+        self.settings["testing"] = FAST_RETRY["testing"] | settings.get("testing", {})
         self.nodes = list(Cluster(context, count, self.settings, release=release).nodes.values())
         self.node, self.restores = self.nodes[0], 0
         self.target, self.key = context.scratch / "target", context.scratch / "recovery"
@@ -166,9 +167,6 @@ def test_moderation_and_revocations_outlast_a_restore(context, shape):
         check()
         site.start_backup()
         site.restore(moment)
-        if shape == "truncated logs":
-            # A log that is truncated before backups resume leaves a gap, which ends the sessions.
-            site.anna, eve, kim = (Client.login(site.node.port, name) for name in ("anna", "eve", "kim"))
         check()
     site.node.cli("user", "unlock", "bob")
     assert refusal(site.client(bob).sync).errcode == "M_UNKNOWN_TOKEN"

@@ -9,7 +9,7 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 
 from harness import media
-from harness.backups import backup_status, restore, wait_for_backup, wait_for_files
+from harness.backups import backup_status, restore, wait_for_backup, wait_for_files, without_parity
 from harness.cluster import Cluster
 from harness.defaults import FEW
 from harness.eventually import eventually
@@ -198,7 +198,7 @@ def test_files_come_from_any_target_and_their_source_can_be_replaced(context):
     intact = old.in_target(remotes[0], lost).read_bytes()
     for remote, place in zip(remotes, (first, second), strict=True):
         for damaged in (place, lost):
-            path = old.in_target(remote, damaged)
+            path = without_parity(old.in_target(remote, damaged))
             path.write_bytes(bytes(path.stat().st_size))
     new, option = old.restored(context.node("new", settings=SETTINGS)), ["--recovery-file", str(old.key)]
     with remotes[1].proxy.outage():
@@ -265,9 +265,9 @@ def test_nothing_is_deleted_from_the_source_until_the_download_has_ended(context
     source, fallback = (start_webdav(context, name) for name in ("one", "two"))
     old = Original(context, [source, fallback], 2)
     awaited, purged = old.files
-    old.in_target(source, awaited).write_bytes(b"damaged")
+    without_parity(old.in_target(source, awaited)).write_bytes(b"damaged")
     earlier = [*source.directory.glob("base/*"), *source.directory.glob("keys/*"), old.in_target(source, purged)]
-    new = old.restored(context.node("new", settings={**FEW, "testing": {"backup_day_seconds": 1}}))
+    new = old.restored(context.node("new", settings={**FEW, "testing": {"backup_day_seconds": 1, "backup_retry_seconds": 1}}))
     source.proxy.delay = 0
     with fallback.proxy.outage():
         new.start().cli("backup", "start", source.target, "--recovery-file", str(old.key))
@@ -312,7 +312,7 @@ def test_files_that_always_fail_do_not_block_the_others(context):
     old = Original(context, [source, fallback], 155)
     failing = list(old.files)[5:]
     for place in failing:
-        path = old.in_target(source, place)
+        path = without_parity(old.in_target(source, place))
         path.write_bytes(bytes(path.stat().st_size))
     new = old.restored(context.node("new", settings=SETTINGS))
     with fallback.proxy.outage():

@@ -5,8 +5,7 @@ import json
 import pytest
 
 from harness.appservices import add_service, registration, rotate_tokens
-from harness.backups import restore, restore_point, wait_for_backup
-from harness.defaults import FEW
+from harness.backups import FAST_RETRY, restore, restore_point, stored_files, wait_for_backup, without_parity
 from harness.matrix import Client
 from harness.raft_snapshots import SHORT_SNAPSHOTS, await_snapshots
 from harness.refusals import refusal
@@ -26,7 +25,7 @@ def _change_password(client):
 class Timelines:
     """A server that is restored repeatedly from one target. `node` runs the newest timeline."""
 
-    def __init__(self, context, settings=FEW):
+    def __init__(self, context, settings=FAST_RETRY):
         self.context, self.settings, self.count = context, settings, 1
         self.target, self.key = context.scratch / "target", context.scratch / "recovery"
         self.node = context.node("timeline1", settings=settings).start()
@@ -45,7 +44,7 @@ class Timelines:
         wait_for_backup(self.node)
         self.node.stop()
         for path in lost:
-            path.unlink()
+            without_parity(path).unlink()
         self.count += 1
         self.node = self.context.node(f"timeline{self.count}", settings=self.settings)
         result = restore(self.node, self.key, moment=moment)
@@ -83,13 +82,17 @@ def test_later_changes_apply_to_the_same_account_but_not_to_another_one_with_its
 @pytest.mark.parametrize("hidden_by", ["restore", "truncation"])
 def test_changes_of_another_account_are_not_carried_over_if_its_creation_is_not_read(context, hidden_by):
     # A log is then truncated only while backups are off.
-    testing = SHORT_SNAPSHOTS["testing"] | {"truncation_wait_seconds": 600}
-    server = Timelines(context, FEW | {"testing": testing} if hidden_by == "truncation" else FEW)
+    testing = FAST_RETRY["testing"] | SHORT_SNAPSHOTS["testing"] | {"truncation_wait_seconds": 600}
+    server = Timelines(context, FAST_RETRY | {"testing": testing} if hidden_by == "truncation" else FAST_RETRY)
     before = restore_point()
     server.register("carol")
     after = restore_point()
 
     server.restore(before)
+    if hidden_by == "truncation":
+        # A restored server otherwise keeps its log until the backups resume.
+        server.node.cli("restore", "dismiss", "backups")
+        server.node.restart_as(server.node.release)
     other = server.register("carol")
     if hidden_by == "truncation":
         await_snapshots(server.node)
@@ -115,7 +118,7 @@ def test_integrations_are_paused_if_a_later_rotation_may_be_lost(context):
     def ship_account(name):
         server.register(name)
         wait_for_backup(server.node)
-        return set((server.target / "log").iterdir())
+        return set(stored_files(server.target / "log"))
 
     earlier = ship_account("bob")
     rotate_tokens(context, server.node, registration("irc"))

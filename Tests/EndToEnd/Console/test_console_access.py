@@ -34,6 +34,7 @@ ACTIONS = {
     "cluster/undrain": ("cluster.manage", "cluster.undrain"),
     "cluster/remove": ("cluster.manage", "cluster.remove"),
     "backups/drill": ("cluster.manage", "backup.drill"),
+    "backups/finish-restore": ("backups.stop", "restore.finish"),
     "users/invite": ("users.manage", "user.invite"),
     "users/revoke-invitation": ("users.manage", "invitation.revoke"),
     "users/edit": ("users.manage", "user.edit"),
@@ -275,7 +276,7 @@ def test_each_role_sees_and_can_do_exactly_what_the_permission_table_says(contex
                 expected = 403, 403
                 denials.add((session.user, command))
             else:
-                expected = 200, {"users/email-links": 400,
+                expected = 200, {"users/email-links": 400, "backups/finish-restore": 202,
                                  "cluster/remove": 202, "rooms/lift-hold": 202, "rooms/appoint": 202, "rooms/redact": 202,
                                  "integrations/revoke-agent": 404, "users/recover-mfa": 400, "users/link": 400, "alerts/test-email": 400}.get(path, 200)
             if (form.status, result.status) != expected:

@@ -11,7 +11,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
-from harness.backups import backup_status, restore, wait_for_backup, wait_for_drill
+from harness.backups import backup_status, restore, stored_files, wait_for_backup, wait_for_drill, without_parity
 from harness.cluster import Cluster, has_lost_one_of_three
 from harness.corruption import with_flipped_bit
 from harness.defaults import FEW
@@ -262,7 +262,7 @@ def test_backup_reports_pending_media_and_a_drill_detects_lost_media(context):
     assert blob_names(target / "media") == blob_names(c.data / "media")
 
     wait_for_drill(a, "passed")
-    lost, changed, *_ = sorted((target / "media").iterdir())
+    lost, changed = map(without_parity, stored_files(target / "media")[:2])
     lost.unlink()
     changed.write_bytes(bytes(changed.stat().st_size))
     a.cli("backup", "drill", check=False)
@@ -289,7 +289,7 @@ def test_backup_replaces_a_corrupt_file_with_a_copy_from_another_node(context):
     key, target = context.scratch / "recovery", context.scratch / "target"
     a.cli("backup", "start", str(target), "--recovery-file", str(key))
     eventually(lambda: len(blob_names(target / "media")) == 3, "the backup contains all files")
-    for backed_up in (target / "media").iterdir():
+    for backed_up in stored_files(target / "media"):
         assert hashlib.sha256(backed_up.read_bytes()).hexdigest() == backed_up.name
     assert file.read_bytes() == good, "the local copy was not repaired"
     assert "corrupt media file" in a.log_text()

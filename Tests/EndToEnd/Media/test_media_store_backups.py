@@ -7,7 +7,17 @@ from contextlib import contextmanager
 
 import pytest
 
-from harness.backups import FAST_RETRY, backup_status, export_snapshot, restore, verify_backup, wait_for_files
+from harness.backups import (
+    FAST_RETRY,
+    PARITY,
+    backup_status,
+    export_snapshot,
+    restore,
+    stored_files,
+    verify_backup,
+    wait_for_files,
+    without_parity,
+)
 from harness.cluster import Cluster
 from harness.eventually import eventually
 from harness.full_disk import CRITICAL_MEGABYTES, DISK_MEGABYTES, LOW_MEGABYTES
@@ -126,7 +136,7 @@ def test_backup_stays_complete_through_an_outage_and_repairs_a_lost_bucket(conte
     wait_for_offload(old.node)
     wait_for_eviction(old.nodes, 0)
 
-    victim = next(target.glob("media/*"))
+    victim = without_parity(stored_files(target / "media")[0])
     victim.write_bytes(victim.read_bytes()[::-1])
     assert "1 copied to the backup again" in old.node.cli("backup", "drill", check=False, timeout=120).stderr
     assert verify_backup(old.key).returncode == 0
@@ -145,7 +155,7 @@ def test_check_of_a_target_replaces_an_evicted_file(context):
     old.back_up(context.scratch / "backup")
     _wait_for_pending(old.node, 0)
     wait_for_eviction(old.nodes, 0)
-    victim = next(context.scratch.glob("backup/media/*"))
+    victim = without_parity(stored_files(context.scratch / "backup/media")[0])
     victim.unlink()
     eventually(victim.exists, "the file is in the backup again", 120)
     assert verify_backup(old.key).returncode == 0
@@ -176,7 +186,8 @@ def test_restored_servers_leave_the_original_bucket_unchanged(context):
     key = context.scratch / "edited"
     key.write_text(old.key.read_text() + "".join(f"remote media {name} = {value}\n" for name, value in remote.items()))
     lost = next(iter(old.bucket.objects()))
-    old.minio.mc("rm", f"minio/{old.minio.target.partition(':')[2]}/media/{lost}")
+    for name in (lost, lost + PARITY):
+        old.minio.mc("rm", f"minio/{old.minio.target.partition(':')[2]}/media/{name}")
     new, bucket = context.node("new", settings=SETTINGS), Bucket(old.minio, "second")
     options = ["--media-store", "media:second/files"]
     old.minio.proxy.delay = 0.2

@@ -179,6 +179,10 @@ def test_restore_returns_regional_accounts_and_keeps_later_revocations(offices, 
     assert run(restored, "user.show", name="lin")["locked"]
     restored.cli("user", "unlock", "lin")
     assert refusal(lin.clone(restored.port).sync).errcode == "M_UNKNOWN_TOKEN"
+    # The restore has kept the closed registration of the original.
+    assert refusal(Client.register, restored.port, "late").status == 403
+    restored.cli("restore", "dismiss", "settings")
+    restored.restart_as(restored.release)
     assert refusal(Client.register, restored.port, "ren").errcode == "M_USER_IN_USE"
     Client.register(restored.port, "late").create_room()
 

@@ -95,6 +95,7 @@ def test_both_sides_of_a_cut_report_their_queues_and_the_home_region_is_still_ba
         Client.login(restored.port, name)
     assert refusal(Client.login, restored.port, "wen").errcode == "M_USER_LOCKED", "the restore has lost a pending lock"
     restored.stop()
+    eventually(lambda: "split_brain" not in eu.status(), "the alarm about the restored copy ends", 60)
 
     world.heal()
     eventually(lambda: "was erased" in eu.cli("user", "reactivate", "dora", check=False).stderr, "the erasure is completed", 90, interval=1)

@@ -9,7 +9,7 @@ from contextlib import ExitStack, suppress
 
 import pytest
 
-from harness.backups import restore, wait_for_backup
+from harness.backups import parity_of, restore, stored_files, wait_for_backup
 from harness.cluster import Cluster
 from harness.disk_usage import directory_size
 from harness.eventually import eventually
@@ -53,10 +53,13 @@ def _size_with_one_base_backup(target):
     current = list(bases.iterdir())
     eventually(lambda: not any(path.exists() for path in current), "the base backups have expired", 120, interval=0.5)
     sizes = []
-    for path in bases.iterdir():
+    for path in stored_files(bases):
         with suppress(FileNotFoundError):
-            sizes.append(path.stat().st_size)
-    return max(sizes) + sum(directory_size(path) for path in target.iterdir() if path != bases)
+            sizes.append(path.stat().st_size + parity_of(path).stat().st_size)
+    # Each base backup has one large object, with the surviving room, so two of them enclose one object of each kind.
+    large = [index for index, size in enumerate(sizes) if size > max(sizes) / 2]
+    one_base = sizes[large[0] : large[1]] if len(large) > 1 else sizes
+    return sum(one_base) + sum(directory_size(path) for path in target.iterdir() if path != bases)
 
 
 class Server:

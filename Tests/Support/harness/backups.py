@@ -1,6 +1,7 @@
 """Backup status, drills, snapshot exports and restores."""
 
 import json
+import re
 import subprocess
 import time
 
@@ -8,8 +9,10 @@ from .defaults import FEW
 from .eventually import eventually
 from .node import binary
 
-#: Settings for a node that retries a failed backup target after one second.
+#: Settings for a node that retries a failed backup target after one second, and takes one over in four.
 FAST_RETRY = {**FEW, "testing": {"backup_retry_seconds": 1}}
+#: The end of the name of a parity file.
+PARITY = "-ec"
 
 
 def backup_status(node):
@@ -46,10 +49,25 @@ def wait_for_backup(node):
     )["targets"][0]  # fmt: skip
 
 
+def stored_files(directory):
+    """Returns the objects, manifests or uploaded files in a directory of a target, sorted and without parity files."""
+    return sorted(path for path in directory.glob("*") if re.fullmatch(r"\d{16,}-\d{16,}|[0-9a-f]{64}", path.name))
+
+
+def parity_of(file):
+    return file.with_name(file.name + PARITY)
+
+
+def without_parity(file):
+    """Deletes the parity of a file in a target, so that any damage to the file is beyond repair. Returns the file."""
+    parity_of(file).unlink(missing_ok=True)
+    return file
+
+
 def block_next_base_backup(target):
     """Creates a directory where the writer needs a file, and returns it."""
-    (first_base,) = target.glob("base/*")
-    obstacle = first_base.with_name(f"{2:016}{first_base.name[16:]}.part")
+    number, term = stored_files(target / "base")[-1].name.split("-")
+    obstacle = target / "base" / f"{int(number) + 1:016}-{term}.part"
     obstacle.mkdir()
     return obstacle
 

@@ -80,6 +80,9 @@ def open_target(target, recovery_file):
     opened = {}
     for path in _files(target):
         data = path.read_bytes()
+        # The parity of a small object is a header and a copy of the object.
+        if data.startswith(b"WBLPRTY1") and ARCHIVE_MAGIC in data:
+            data = data[data.index(ARCHIVE_MAGIC) :]
         opened[path] = b"".join(_frames(data, seed)) if data.startswith(ARCHIVE_MAGIC) else data
     return opened
 

@@ -9,13 +9,13 @@ PERMISSIONS = {
     "cluster.read":     ("✓ ✓ ✓ - ✓ -", "status, doctor, keys status, backup status, backup history, backup report, backup signer, cluster status, "
                                         "alert list, settings show, history show, "
                                         "cluster show, cluster can-stop, cluster check, cluster token list, cluster placement, retention status, "
-                                        "policy list, media store status"),
+                                        "policy list, media store status, restore status"),
     "cluster.manage":   ("✓ ✓ ✓ - - -", "keys rotate, keys rotate-cluster, log verify, log inspect, log digest, rebuild, backup drill, backup watch, "
                                         "cluster drain, cluster undrain, cluster transfer-leadership, cluster remove, "
                                         "cluster stop-lease, cluster release-lease, media store repair, "
                                         "cluster address, cluster token revoke, cluster placement set, cluster finalize"),
     "alerts.manage":    ("✓ ✓ ✓ - - -", "alert silence, alert unsilence, alert test, email test"),
-    "backups.stop":     ("✓ - - - - -", "backup stop, backup preview, backup keep"),
+    "backups.stop":     ("✓ - - - - -", "backup stop, backup preview, backup keep, restore finish, restore dismiss"),
     "data.export":      ("- - - - - -", "backup start, snapshot export, cluster add, cluster recover, log accept-loss, "
                                         "cluster recover-region, media store add, media store remove, archive import, "
                                         "keys rotate-root, keys rotate-join-secret, backup note-drill, backup fetch-files, messages sample"),
