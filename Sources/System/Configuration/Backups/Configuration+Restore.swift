@@ -84,7 +84,7 @@ extension Configuration {
     /// The parts of the configuration that name secrets or files, which no backup contains.
     private var connections: [String] {
         let parts = [
-            ("TLS", listen.contains { $0.usesTLS || $0.behindProxy }), ("LDAP", !ldap.uris.isEmpty),
+            ("TLS", listen.contains { $0.usesTLS || $0.behindProxy }), ("LDAP", !ldap.addresses.isEmpty),
             ("OIDC", !openIDProviders.isEmpty), ("email", email.isEnabled),
             ("calls", !calls.turnURIs.isEmpty), ("syslog", audit.syslogHost != nil),
             ("web client", webClient.directory != nil),
