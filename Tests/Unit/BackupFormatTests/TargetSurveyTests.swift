@@ -1,6 +1,7 @@
 import BackupFormat
 import Encryption
 import Foundation
+import Platform
 import Primitives
 import TestLiterals
 import Testing
