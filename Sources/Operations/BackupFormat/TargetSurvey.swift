@@ -68,7 +68,7 @@ package struct TargetSurvey: Sendable {
     /// same time each have messages that the other lacks.
     package var conflict: String? {
         guard let newest = backups.first?.manifest else { return nil }
-        let start = newest.branches.last?.at ?? newest.bases.first?.takenAt ?? .zero
+        let start = newest.branches.last?.at ?? newest.lineage.last?.pointInTime ?? .zero
         guard otherTimelines.contains(where: { $0.manifest.latestClock.wallTime > start }) else {
             return nil
         }

@@ -103,7 +103,7 @@ extension Service {
         addFilesAndBackups(core, backups, to: &services)
         services.add(start: audit.start)
         services.add(jobs: [core.view.auditMonitor.job(node, cluster, logger)])
-        services.add(jobs: [commands.localLocks.job, commands.checklist.job])
+        services.add(jobs: [commands.localLocks.job, commands.checklist.job(gateway)])
         services.add(jobs: core.afterImport([commands.settingsJob(leadership)]))
         services.add(jobs: [Reconciler(gateway.commands, leadership).job])
         services.add(jobs: [GroupSync(core.accounts, leadership, logger).job])

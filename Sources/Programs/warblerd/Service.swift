@@ -332,7 +332,7 @@ final class Service: Sendable {
         let admission = NodeAdmission(cluster, SplitBrainMonitor(), configuration)
         let conflicts = SeedConflictMonitor(admission, health, logger)?.start() ?? []
         jobs.start(conflicts)
-        let node = makeNode(files, feed, cluster)
+        let node = try makeNode(files, feed, cluster)
         // The start itself handles a corrupt state store.
         if (try? node.needsSecondGeneration()) == true,
             let shortage = try disk.shortage(forCopyOf: ["state"])
@@ -366,7 +366,7 @@ final class Service: Sendable {
         _ files: NodeFiles,
         _ feed: ChangeFeed,
         _ cluster: ClusterLinks
-    ) -> RocksNode {
+    ) throws -> RocksNode {
         var settings = NodeSettings(configuration)
         settings.accounts.forbidsPlaintext = { [self] in forbidsPlaintext(isEncrypted: $0) }
         settings.release = BuildInfo.release

@@ -101,6 +101,7 @@ extension AdminCommands {
                 }
                 if lineage != found.lineage {
                     try checkWriterHasStopped(of: target, storage, after: found, keys)
+                    if request.onlyCheck == true { return .init(target: target, status: nil) }
                     id = Entropy.bytes(id.count)
                     try storage.take(over: id)
                     try storage.removeInquiry()
@@ -114,7 +115,7 @@ extension AdminCommands {
                 "Cannot use the backup target \(target): \(error)"
             )
         }
-        guard let recipient else {
+        guard let recipient, request.onlyCheck != true else {
             return BackupStartResponse(target: target, status: nil)
         }
         let plan = BackupPlan(

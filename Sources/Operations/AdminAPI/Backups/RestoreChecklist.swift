@@ -2,6 +2,7 @@ import AdminProtocol
 import BackupFormat
 package import BackupService
 package import Configuration
+package import GatewayCore
 import Homeserver
 import MultiRaft
 import NodeStorage
@@ -164,9 +165,18 @@ package final class RestoreChecklist: Sendable {
 
     /// The job that forgets the steps that are done. An administrator can later pause an integration
     /// or stop the backups, which must not reopen a step.
-    package var job: Job {
+    package func job(_ gateway: Gateway) -> Job {
         Job("restore-checklist", every: .seconds(5)) { [self] _ in
-            guard notes.withLock({ $0.restoredAt > .zero }) else { return }
+            let current = notes.withLock { $0 }
+            let closed = RestoreNotes(
+                restoredAt: current.restoredAt,
+                formerNodes: current.formerNodes
+            )
+            // A state that is still being replayed would make open steps look done.
+            guard current != closed,
+                (try? gateway.waiting { [source] in try await source.node.readBarrier([.control]) })
+                    != nil
+            else { return }
             var open = try steps().map(\.step)
             // An administrator who has admitted the clients has dealt with the losses.
             if !open.contains(.clients), !open.contains(.expiry) {

@@ -57,24 +57,29 @@ struct BackupResume: ParsableCommand {
         let survey = try TargetSurvey(open, of: file) { try file.open($0) }
         if !open.isEmpty { Terminal.note("Checking that the original server has stopped.\n") }
         // A target that was lost in the disaster must not keep the others from starting.
-        for target in open {
-            do {
-                if let failure = survey.failures.first(where: { $0.name == target }),
-                    failure.error is StorageError
-                {
-                    throw failure.error
-                }
-                try resume(target, from: file)
-                open.removeAll { $0 == target }
-            } catch is ExitCode {
-                // The original also owns the targets that it cannot reach at the moment.
-                if try node.call(\.status).splitBrain == true { break }
-            } catch { Terminal.printError("\(target): \(error)") }
+        var usable = open
+        // The original also owns the targets that it cannot reach, so all are checked first.
+        for onlyCheck in open.count > 1 ? [true, false] : [false] {
+            for target in usable {
+                do {
+                    if let failure = survey.failures.first(where: { $0.name == target }),
+                        failure.error is StorageError
+                    {
+                        throw failure.error
+                    }
+                    try resume(target, from: file, onlyCheck: onlyCheck)
+                    if !onlyCheck { open.removeAll { $0 == target } }
+                    continue
+                } catch is ExitCode {
+                    if try node.call(\.status).splitBrain == true { return open }
+                } catch { Terminal.printError("\(target): \(error)") }
+                usable.removeAll { $0 == target }
+            }
         }
         return open
     }
 
-    private func resume(_ target: String, from file: RecoveryFile) throws {
+    private func resume(_ target: String, from file: RecoveryFile, onlyCheck: Bool) throws {
         let isRemote = RecoveryFile.remote(of: target) != nil
         // The backup would otherwise go to the local disk below an empty mount point.
         guard isRemote || exists("\(target)/\(BackupTarget.Kind.manifests)") else {
@@ -83,7 +88,9 @@ struct BackupResume: ParsableCommand {
         let access = isRemote ? try file.access(to: target) : ""
         var request = BackupStartRequest(target: target, access: access)
         request.recipient = hexadecimal(try file.key.recipient.bytes)
+        request.onlyCheck = onlyCheck ? true : nil
         _ = try node.call(\.backupStart, request)
+        guard !onlyCheck else { return }
         Terminal.note("Resumed \(target). It becomes healthy after a new base backup.\n")
     }
 }

@@ -62,11 +62,11 @@ struct RestoreRun: ParsableCommand {
         setup.source.restoreOptions = options
         guard !options.dryRun else { return try setup.run() }
         let cluster = TrialCluster(first: try Installation(directory: configDir), regions: nil)
+        setup.source.restoreOptions.isPlanned = true
         try Installer(cluster.first, server, setup.source).checkRequirements()
         var recovery = try RecoveryOption.parse(["--recovery-file", file]).readExisting()
         recovery.asOf = options.asOf
         let plan = try RestorePlan(recovery, from: from, options)
-        setup.source.restoreOptions.isPlanned = true
         setup.source.restoreOptions.skipTarget = plan.unreadable
         if options.to != nil || options.asOf != nil {
             var preview = setup

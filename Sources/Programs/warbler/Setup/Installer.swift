@@ -154,6 +154,10 @@ struct Installer {
                     + "the certificate, or choose another name with --web-client-url."
             )
         }
+        // `warbler restore` takes the listener from the backup.
+        if source.restoreOptions.isPlanned, current == nil, options.listen == nil {
+            return problems
+        }
         if installation.runningProcess == nil || current?.listen[0].port != listener.port {
             problems.append(
                 PortProbe.problem(with: listener.address, port: listener.port).map {

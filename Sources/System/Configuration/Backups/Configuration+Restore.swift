@@ -84,7 +84,8 @@ extension Configuration {
     /// The parts of the configuration that name secrets or files, which no backup contains.
     private var connections: [String] {
         let parts = [
-            ("TLS", listen.contains { $0.usesTLS || $0.behindProxy }), ("LDAP", !ldap.addresses.isEmpty),
+            ("TLS", listen.contains { $0.usesTLS || $0.behindProxy }),
+            ("LDAP", !ldap.addresses.isEmpty),
             ("OIDC", !openIDProviders.isEmpty), ("email", email.isEnabled),
             ("calls", !calls.turnURIs.isEmpty), ("syslog", audit.syslogHost != nil),
             ("web client", webClient.directory != nil),
@@ -163,11 +164,9 @@ extension Configuration {
             guard !recorded.isEmpty || stored[name] != nil else { continue }
             let wanted = policy.value(in: Configuration().applying([policy: values]))
             let current = policy.value(in: Configuration().applying([policy: stored[name] ?? []]))
-            if locks(policy) {
-                locked[name] = wanted
-            } else if wanted != current {
-                policies[name] = [wanted]
-            }
+            if locks(policy) { locked[name] = wanted }
+            // A node that joins later may not lock the policy.
+            if wanted != current { policies[name] = [wanted] }
         }
         let others = records.map { $0.filter { Policy(rawValue: $0.key.raw) == nil } }
         return ((others + [locked]).reduce(self) { $0.narrowed(by: $1) }.restoredSettings, policies)
