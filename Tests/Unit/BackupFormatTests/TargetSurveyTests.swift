@@ -98,13 +98,13 @@ final class TargetSurveyTests {
     func leftOut() throws {
         let earlier = try original(until: 50_000)
         let period = "from \(utc(20_000 as WallTime)) to \(utc(50_000 as WallTime))"
-        for (found, remedy) in [
-            (try survey(["old": earlier, "new": restored()]), "--from old"),
-            (try survey(["new": restored(over: earlier)]), "--to \(utc(50_000 as WallTime))"),
-        ] {
-            #expect(found.current == ["new"] && found.conflict == nil)
-            #expect(found.warnings.map { $0.contains(period) && $0.contains(remedy) } == [true])
-        }
+        let found = try survey(["old": earlier, "new": restored(over: earlier)])
+        #expect(found.current == ["new"] && found.conflict == nil)
+        try #require(found.warnings.map { $0.contains(period) } == [true, true])
+        #expect(found.warnings[0].contains("--from old"))
+        #expect(found.warnings[1].contains("--to \(utc(50_000 as WallTime))"))
+        // Without a takeover, no manifest shows that the original had stopped before the restore.
+        #expect(try survey(["old": earlier, "new": restored()]).conflict != nil)
     }
 
     @Test("A restore to the end of the backup causes no warning")

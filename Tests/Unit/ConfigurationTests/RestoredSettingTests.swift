@@ -180,12 +180,10 @@ struct RestoredSettingTests {
     @Test("A weaker policy in the new file does not override the original's")
     func lockedPolicy() throws {
         let own = try load([mfa: "none"])
-        for kept in [
-            own.protections(of: [[mfa: "all"]], stored: [:]),
-            own.protections(of: [], stored: [mfa: ["all"]]),
-        ] {
-            #expect(kept.settings == [mfa: "all"] && kept.policies.isEmpty)
-        }
+        let recorded = own.protections(of: [[mfa: "all"]], stored: [:])
+        #expect(recorded.settings == [mfa: "all"] && recorded.policies == [mfa: ["all"]])
+        let stored = own.protections(of: [], stored: [mfa: ["all"]])
+        #expect(stored.settings == [mfa: "all"] && stored.policies.isEmpty)
     }
 
     @Test("The connections that only the original had are named")
