@@ -70,11 +70,15 @@ struct NodeOptions: ParsableArguments {
     }
 
     /// Returns the selected node for a command on its data directory, or nil if its configuration
-    /// file is unknown. A file that `--config` does not name may belong to another node's socket.
+    /// file is unknown or belongs to another node than the selected socket.
     func offlineNode() throws -> OfflineNode? {
-        guard let file = configurationFile else { return nil }
-        let configured = try Self.socketPath(in: file)
-        guard try config != nil || configured == socketPath() else { return nil }
+        // The socket of a stopped node does not exist, so only its directory can be resolved.
+        func resolved(_ path: String) -> String {
+            resolvedPath(Files.parent(of: path)).map { "\($0)/\(Files.name(of: path))" } ?? path
+        }
+        guard let file = configurationFile,
+            try resolved(Self.socketPath(in: file)) == resolved(socketPath())
+        else { return nil }
         return OfflineNode(configurationFile: file)
     }
 

@@ -80,10 +80,13 @@ def test_command_for_another_socket_does_not_open_the_default_data_directory(con
     node, _ = saved_node(context, "0.9.0")
     before, other = directory_contents(node.data), context.node("other")
     os.environ["WARBLER_CONFIG"] = str(node.config)
-    assert "Pass --config" in other.cli("migrate", check=False).stderr
-    assert "is unreachable" in other.cli("log", "verify", check=False).stderr
+    for options in ([], ["--config", str(node.config)]):
+        assert "Pass --config" in other.cli("migrate", *options, check=False).stderr
+        assert "is unreachable" in other.cli("log", "verify", *options, check=False).stderr
     assert directory_contents(node.data) == before
-    node.cli("migrate")
+    directory, name = os.path.split(node.socket)
+    (context.scratch / "link").symlink_to(directory)
+    subprocess.run([binary("warbler"), "migrate", "--socket", f"link/{name}"], cwd=context.scratch, check=True)
     assert recorded_level(node) == 2
 
 

@@ -32,7 +32,8 @@ struct MigrateCommand: ParsableCommand {
     func run() throws {
         guard let offline = try node.offlineNode() else {
             throw Outcome.fail(
-                "Cannot find the node's configuration file. Pass --config FILE.",
+                "Cannot find the configuration file of the selected node. Pass --config FILE, "
+                    + "without --socket or $WARBLER_SOCKET.",
                 Outcome.usage
             )
         }
