@@ -1,5 +1,7 @@
 import AdminProtocol
+import ClusterService
 package import Configuration
+import Glibc
 package import IdentityProviders
 import KeyValue
 package import MatrixModel
@@ -22,11 +24,26 @@ package struct OfflineCommand {
         self.arguments = arguments
     }
 
-    /// Runs the command and returns whether it succeeded.
+    /// Runs the command, prints its reply and returns whether it succeeded.
     ///
-    /// - Throws: `StartFailure` if the data directory cannot be opened.
+    /// - Throws: `StartFailure` if the data directory cannot be opened, unless the caller is the CLI,
+    ///   which would then show the message twice.
     package func run(_ configuration: Configuration, _ mode: StoreMode) throws -> Bool {
-        guard name != MigrationRequest.command else { return try migrate(configuration) }
+        do {
+            print(AdminReply.result(JSONValue(encoding: try response(configuration, mode))).line)
+            return true
+        } catch {
+            print(AdminReply.failure(.converting(error, health: Health(), isCut: false)).line)
+            if error is StartFailure, getenv("WARBLER_REPLY_ONLY") == nil { throw error }
+            return false
+        }
+    }
+
+    private func response(_ configuration: Configuration, _ mode: StoreMode) throws -> any Encodable
+    {
+        guard name != MigrationRequest.command else {
+            return try DirectoryMigration(configuration).run(arguments.decode(), report: writeError)
+        }
         let directory = configuration.data.directory
         // Check first, because opening the stores would create them.
         guard NodeFiles.hasLog(directory) || RecoveredDirectory.isPending(in: directory) else {
@@ -50,43 +67,19 @@ package struct OfflineCommand {
         defer { try? files.close() }
         let request = AdminRequest(command: name, arguments: arguments)
         let progress: (JSONValue) -> Void = { print(AdminReply.progress($0).line) }
-        do {
-            let result: any Encodable =
-                if request.matches(\.logVerify) {
-                    try verify(files, arguments.decode(), progress)
-                } else if request.matches(\.logInspect) {
-                    try tools(files, files.log).inspect(arguments.decode())
-                } else if request.matches(\.logAcceptLoss) {
-                    try LossAcceptance(files: files, logger: logger).run(
-                        arguments.decode(),
-                        progress
-                    )
-                } else if request.matches(\.rebuild) {
-                    try RebuildCheck(files).run(configuration, progress)
-                } else {
-                    throw AdminFailure.unknownCommand(name)
-                }
-            print(AdminReply.result(JSONValue(encoding: result)).line)
-            return true
-        } catch let failure as AdminFailure {
-            print(AdminReply.failure(failure).line)
-            return false
+        if request.matches(\.logVerify) {
+            return try verify(files, arguments.decode(), progress)
+        } else if request.matches(\.logInspect) {
+            return try tools(files, files.log).inspect(arguments.decode())
+        } else if request.matches(\.logAcceptLoss) {
+            return try LossAcceptance(files: files, logger: logger).run(
+                arguments.decode(),
+                progress
+            )
+        } else if request.matches(\.rebuild) {
+            return try RebuildCheck(files).run(configuration, progress)
         }
-    }
-
-    private func migrate(_ configuration: Configuration) throws -> Bool {
-        do {
-            let response = try DirectoryMigration(configuration).run(arguments.decode()) {
-                writeError($0)
-            }
-            print(AdminReply.result(JSONValue(encoding: response)).line)
-            return true
-        } catch {
-            let cause = StartFailure(error)
-            let failure = error as? AdminFailure ?? AdminFailure(cause.code, cause.message)
-            print(AdminReply.failure(failure).line)
-            return false
-        }
+        throw AdminFailure.unknownCommand(name)
     }
 
     /// Runs `ldap.check` without a data directory and returns whether the LDAP server responded.

@@ -1,5 +1,4 @@
 import AdminProtocol
-import ArgumentParser
 import Glibc
 import MatrixModel
 import Platform
@@ -20,6 +19,8 @@ struct OfflineNode {
             Self.daemonPath, "--config", configurationFile, "--offline", request.command,
             "--arguments", request.arguments.json(),
         ]
+        // Otherwise `warblerd` would also print a refusal to the shared standard error.
+        setenv("WARBLER_REPLY_ONLY", "1", 1)
         // `nohup` and a shell's background jobs must protect the daemon as well as this process.
         let signals = [SIGHUP, SIGINT, SIGQUIT]
         guard let (child, output) = try? Subprocess.startPiped(arguments, preservedSignals: signals)
@@ -30,17 +31,10 @@ struct OfflineNode {
         }
         defer { fclose(stream) }
         let response = read(stream, progress)
-        let status = child.wait()
+        _ = child.wait()
         switch response {
         case .result(let value): return value
         case .failure(let failure): throw .refused(failure)
-        case nil where status == .exited(Outcome.configuration.rawValue):
-            throw .refused(
-                AdminFailure(
-                    code: "refused",
-                    message: "The command was not run. See the message above."
-                )
-            )
         default: throw .interrupted("warblerd exited without a result (see its message above)")
         }
     }

@@ -279,7 +279,7 @@ def test_recovery_keeps_the_keys_whose_rewrapping_is_corrupt_in_the_log(context)
             for byte in range(table.stat().st_size - 8_192, 0, -8_192):
                 flip_bit_in_file(table, byte)
                 found = node.cli("log", "verify", "--json", "--config", str(node.config), check=False).stdout
-                lost = write_ahead.lost(json.loads(found)["corrupt"]) if found.strip() else set()
+                lost = write_ahead.lost(json.loads(found).get("corrupt", [])) if found.strip() else set()
                 if lost and lost <= rewrapped:
                     return True
                 flip_bit_in_file(table, byte)

@@ -207,5 +207,6 @@ def test_accept_loss_is_refused_on_a_running_node_or_an_intact_log(context):
     # An unmounted disk has no log either, and the command must not create files there.
     empty = context.node("empty", settings=SETTINGS)
     result = empty.cli("log", "verify", "--config", str(empty.config), check=False)
-    assert result.returncode != 0 and "contains no log" in result.stderr, result
+    assert result.returncode == 1 and result.stderr.count("contains no log") == 1, result
+    assert "E-DISK-CORRUPT" in run_log_command(empty, "verify", "--json", status=1).stdout
     assert not list(empty.data.iterdir())
