@@ -14,8 +14,10 @@ import pytest
 from harness.audit_log import line
 from harness.checkout import Checkout
 from harness.compiler import compile_c
+from harness.corruption import flip_bit_in_file
 from harness.directories import directory_contents
 from harness.fixtures import check_responses, migrate, node_on, recorded_level, saved_node, unpack
+from harness.log_tools import run_log_command, verify_log
 from harness.matrix import Client
 from harness.messages import read_messages
 from harness.node import SERVER_NAME, NotReady, binary, free_port
@@ -67,6 +69,8 @@ def test_node_asks_for_the_migration_and_a_second_run_changes_nothing(context, f
 @pytest.mark.parametrize("fixture", ["0.9.0", "0.10.0-15ecfe9e", "0.10.0-finalized"])
 def test_inspection_converts_no_file(context, fixture):
     node, _ = saved_node(context, fixture)
+    # Opening the key ring would replace this file.
+    (node.data / "keys/KEYRING.prev").unlink()
     before = directory_contents(node.data)
     verify = ["log", "verify", "--config", str(node.config)]
     refused = node.cli(*verify, check=False)
@@ -74,6 +78,21 @@ def test_inspection_converts_no_file(context, fixture):
     assert directory_contents(node.data) == before
     migrate(node)
     node.cli(*verify)
+
+
+@pytest.mark.parametrize("fixture", ["0.9.0", "0.10.0-15ecfe9e", "0.10.0-finalized"])
+def test_loss_in_an_older_directory_can_be_accepted_after_the_migration(context, fixture):
+    node, _ = saved_node(context, fixture)
+    [wal] = (node.data / "log").glob("*.log")
+    flip_bit_in_file(wal, wal.stat().st_size * 2 // 3)
+    assert "warbler migrate" in run_log_command(node, "accept-loss", status=1).stderr
+    migrate(node)
+    with pytest.raises(NotReady, match="accept-loss"):
+        node.start()
+    losses = [row["loss_id"] for row in verify_log(node, status=2)["corrupt"]]
+    run_log_command(node, "accept-loss", "--confirm-loss", *losses, "--keep-sessions", status=0)
+    assert verify_log(node.start(), status=0)["corrupt"] == []
+    node.cli("rebuild")
 
 
 def test_command_for_another_socket_does_not_open_the_default_data_directory(context):

@@ -176,10 +176,12 @@ package struct NodeFiles: Sendable {
             let highest = BuildInfo.release.levels.upperBound
             try DataDirectoryIdentity.raiseLevel(to: highest, in: directory)
         }
+        if purpose == .readOnly {
+            try FileAuthentication.checkIsComplete(in: directory, root: root.secret, isNew: isNew)
+        }
         keyRings = try NodeKeyRings(in: directory, root: root.secret, isNew: isNew)
         let peers = try PeersFile.read(keyRings.seal)
         let migration = FileAuthentication(keyRings, partitions: configuration.partitions.count)
-        if purpose == .readOnly { try migration.checkIsComplete() }
         try migration.setOutdatedRowsAside { infoLog(.warning, $0) }
         try migration.complete { infoLog(.warning, $0) }
         dataKeys = try Self.dataKeys(of: keyRings.node.ring)

@@ -29,13 +29,16 @@ struct FileAuthentication {
 
     var isComplete: Bool { keyRings.node.ring.authenticatedFiles == .all }
 
-    /// Refuses an inspection that would have to convert the files, which cannot be undone.
-    func checkIsComplete() throws {
-        guard !isComplete else { return }
+    /// Refuses an inspection that would have to convert the files, which cannot be undone. Call this
+    /// before opening the key rings, which can rewrite them.
+    static func checkIsComplete(in directory: String, root: SecretKey, isNew: Bool) throws {
+        let ring = try NodeKeyRings.nodeRing(in: directory, root: root, isNew: isNew)
+        guard ring.authenticatedFiles != .all else { return }
         throw StartFailure(
             .nodeVersion,
-            "The files in \(keyRings.seal.directory) have an older format. Nothing was changed. "
-                + "Use the release that wrote them, or convert them with `warbler migrate`."
+            "The files in \(directory) have an older format. Nothing was changed. Use the "
+                + "release that wrote them, or run `warbler migrate` first. It also converts a "
+                + "corrupt log."
         )
     }
 
