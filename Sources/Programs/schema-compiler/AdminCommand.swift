@@ -19,7 +19,7 @@ struct AdminCommand {
         try words.expect("->")
         response = try FieldType(&words)
         property = words.skip("as") ? try words.name() : name.camelCase
-        level = try words.level()
+        level = try Options(&words, allowed: ["since"]).level
         callers = line.children.filter { $0.content.split(separator: " ")[0] == "cli" }
         rule = line.children.filter { $0.content.split(separator: " ")[0] != "cli" }
         if rule.isEmpty {

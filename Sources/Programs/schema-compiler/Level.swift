@@ -4,11 +4,6 @@ enum Level: Equatable {
     /// The level of the imaginary next release, which only the test build contains.
     case test
 
-    /// Reads the word after `since`.
-    init(_ words: inout Words) throws {
-        self = words.skip("test") ? .test : .released(try words.byte("a feature level"))
-    }
-
     /// The Swift expression for the level.
     var code: String {
         switch self {
@@ -18,19 +13,26 @@ enum Level: Equatable {
     }
 }
 
-extension Words {
-    /// Reads the end of a line, which may be `; since LEVEL`.
-    ///
-    /// - Parameter isTest: Whether the declaration accepts only `since test`, or only a number.
-    mutating func level(isTest: Bool = false) throws -> Level? {
-        var level: Level?
-        if skip(";") {
-            try expect("since")
-            let error = expected(isTest ? "`test`" : "a number")
-            level = try Level(&self)
-            guard (level == .test) == isTest else { throw error }
+/// The options at the end of a declaration, each of which follows a semicolon.
+struct Options {
+    private(set) var level: Level?
+    private(set) var version: String?
+    /// The expression for the account whose existence a fact or a row implies.
+    private(set) var impliedAccount: String?
+    private(set) var flags: Set<Record.Option> = []
+
+    /// Reads the rest of a line. In `allowed`, `since test` must precede `since`.
+    init(_ words: inout Words, allowed: [String]) throws {
+        while words.skip(";") {
+            switch allowed.first(where: { words.skip($0) }) {
+            case "since test": level = .test
+            case "since": level = .released(try words.byte("a feature level"))
+            case "implies": impliedAccount = words.code(until: ";")
+            case "version": version = try words.name("a version")
+            case let flag?: flags.insert(Record.Option(rawValue: flag)!)
+            case nil: throw words.expected("one of \(allowed)")
+            }
         }
-        try expectEnd()
-        return level
+        try words.expectEnd()
     }
 }

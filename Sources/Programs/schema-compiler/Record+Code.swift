@@ -1,20 +1,22 @@
 extension Record {
-    private var access: String { options.contains(.internal) ? "" : "package " }
+    private var access: String { options.flags.contains(.internal) ? "" : "package " }
 
     /// Adds the type with its initialiser and its codec.
     func generate(into code: inout Output, _ schemas: Schemas) throws {
-        let isExternal = options.contains(.external)
+        let isExternal = options.flags.contains(.external)
         let path = name.split(separator: ".")
         let outer = isExternal ? [] : path.dropLast()
         if !outer.isEmpty { code.add("extension \(outer.joined(separator: ".")) {", from: line) }
         let type = "\(access)\(cases.isEmpty ? "struct" : "enum") \(path.last!): \(protocols)"
         code.declare(isExternal ? "extension \(name) {" : "\(type) {", from: line)
         if let kind { code.add("\(access)static var kind: UInt8 { \(kind) }") }
-        if let version { code.add("\(access)static var version: UInt8 { \(version) }", from: line) }
+        if let version = options.version {
+            code.add("\(access)static var version: UInt8 { \(version) }", from: line)
+        }
         if let level {
             code.add("\(access)static var introduced: FeatureLevel { \(level.code) }", from: line)
         }
-        if let impliedAccount {
+        if let impliedAccount = options.impliedAccount {
             code.add("\(access)var impliedAccount: UserID? { \(impliedAccount) }", from: line)
         }
         if !cases.isEmpty {
@@ -27,10 +29,10 @@ extension Record {
 
     private func generateStruct(into code: inout Output, _ schemas: Schemas) throws {
         for var field in fields {
-            if options.contains(.internal) { field.modifiers = "internal" }
+            if options.flags.contains(.internal) { field.modifiers = "internal" }
             code.declare(field.declaration, from: field.line)
         }
-        if !options.contains(.customInit) {
+        if !options.flags.contains(.customInit) {
             let parameters = parameters ?? fields.map { ("", $0) }
             let list = parameters.map { "\($0)\($1.name): \($1.type)\($1.defaultSuffix)" }
             // Other modules get access to an internal field only if an `init` line asks for it.
@@ -42,7 +44,7 @@ extension Record {
         if keyword == .fact, let items = schemas.sealedItems(of: self, in: "self") {
             code.add("\(access)var encryptedItems: [[UInt8]] { \(items) }", from: line)
         }
-        guard keyword != .message, !options.contains(.customCodec) else { return }
+        guard keyword != .message, !options.flags.contains(.customCodec) else { return }
         let codecs = try fields.filter(\.isStored).map {
             (field: $0, codec: try Codec.of($0, "self.\($0.name)", schemas.numbers))
         }
@@ -52,7 +54,7 @@ extension Record {
         for (field, codec) in codecs {
             code.add("self.\(field.name) = try \(codec.read)", from: field.line)
         }
-        code.add(options.contains(.checked) ? "try check() }" : "}", from: line)
+        code.add(options.flags.contains(.checked) ? "try check() }" : "}", from: line)
     }
 
     private func generateUnion(into code: inout Output, _ schemas: Schemas) throws {
@@ -110,7 +112,22 @@ extension Schemas {
                 }
             }
         }
-        let parts = record.fields.compactMap { items($0.type, of: $0, in: "\(value).\($0.name)") }
-        return parts.count < 2 ? parts.first : "Array([\(parts.joined(separator: ", "))].joined())"
+        func joined(_ parts: [String]) -> String? {
+            parts.count < 2 ? parts.first : "Array([\(parts.joined(separator: ", "))].joined())"
+        }
+        let branches = record.cases.compactMap { item -> String? in
+            let parts = item.values.enumerated().map { items($1.type, of: $1, in: "value\($0)") }
+            let names = parts.indices.map { parts[$0] == nil ? "_" : "let value\($0)" }
+            return joined(parts.compactMap { $0 }).map {
+                "if case .\(item.name)(\(names.joined(separator: ", "))) = value { return \($0) }; "
+            }
+        }
+        guard branches.isEmpty else {
+            return
+                "{ (value: \(record.name)) -> [[UInt8]] in \(branches.joined())return [] }(\(value))"
+        }
+        return joined(
+            record.fields.compactMap { items($0.type, of: $0, in: "\(value).\($0.name)") }
+        )
     }
 }

@@ -39,37 +39,25 @@ struct Record {
     private(set) var kind: UInt8?
     /// The name, preceded by the names of the enclosing types.
     let name: String
-    private(set) var level: Level?
-    private(set) var version: String?
-    /// The expression for the account whose existence a fact implies.
-    private(set) var impliedAccount: String?
-    private(set) var options: Set<Option> = []
+    let options: Options
     private(set) var protocols: String
     private(set) var fields: [Field] = []
     private(set) var cases: [Case] = []
     /// The parameters of the initialiser, if they differ from the fields.
     private(set) var parameters: [(label: String, field: Field)]?
 
+    var level: Level? { options.level }
+
     init(_ keyword: Keyword, _ words: inout Words) throws {
         (line, self.keyword, protocols) = (words.line, keyword, keyword.protocols)
         if [.fact, .command, .peer].contains(keyword) { kind = try words.byte("a kind") }
         name = try words.name()
         if words.skip(":") { protocols += ", " + words.code(until: ";") }
-        while words.skip(";") {
-            if kind != nil, words.skip("since") {
-                level = try Level(&words)
-            } else if keyword == .fact, words.skip("implies") {
-                impliedAccount = words.code(until: ";")
-            } else if words.skip("version") {
-                version = try words.name("a version")
-            } else if let option = Option.allCases.first(where: { words.skip($0.rawValue) }) {
-                options.insert(option)
-            } else {
-                throw words.expected("one of \(Option.allCases.map(\.rawValue))")
-            }
-        }
-        try words.expectEnd()
-        if keyword == .fact, level != nil, impliedAccount == nil {
+        var allowed = ["version"] + Option.allCases.map(\.rawValue)
+        if kind != nil { allowed += ["since test", "since"] }
+        if keyword == .fact { allowed.append("implies") }
+        options = try Options(&words, allowed: allowed)
+        if keyword == .fact, level != nil, options.impliedAccount == nil {
             throw line.error(
                 "a new fact needs `implies`, with the user whose account must exist, or nil"
             )
@@ -103,10 +91,6 @@ struct Record {
             return try Field(&words, isNamed: text.prefix { !" [".contains($0) }.hasSuffix(":"))
         }
         try words.expectEnd()
-        // The simulator would not find the ciphertext there.
-        guard !values.contains(where: { $0.encoding == "sealed" }) else {
-            throw line.error("`as sealed` needs a field of a fact or a struct")
-        }
         cases.append(Case(line: line, tag: tag, name: name, values: values))
     }
 

@@ -12,7 +12,7 @@ extension Schemas {
             code.add("/// The byte of a key in the `state` database that follows the generation.")
             code.add("package enum Table: UInt8, Sendable, CaseIterable {")
             for table in stateTables.sorted(by: { $0.number < $1.number }) {
-                code.add(since: table.level) {
+                code.add(since: table.options.level) {
                     $0.declare("case \(table.name) = \(table.number)", from: table.line)
                 }
             }
@@ -27,7 +27,7 @@ extension Schemas {
             )
             code.add("switch self {")
             for table in stateTables {
-                guard let account = table.impliedAccount else { continue }
+                guard let account = table.options.impliedAccount else { continue }
                 code.add("case .\(table.name):")
                 code.add("return \(account)", from: table.line)
             }
@@ -63,7 +63,9 @@ extension Schemas {
             }
         }
         code.add("package enum \(name): Hashable, Sendable {")
-        addEach { "\($0.options.contains(.indirect) ? "indirect " : "")case \($1)(\($0.name))" }
+        addEach {
+            "\($0.options.flags.contains(.indirect) ? "indirect " : "")case \($1)(\($0.name))"
+        }
         code.add("package var payload: any \(keyword.protocols) { switch self {")
         addEach { "case .\($1)(let payload): payload" }
         code.add("}}\npackage init(from reader: inout ByteReader) throws(DecodeError) {")

@@ -31,7 +31,7 @@ extension Schemas {
                     + (field.encoding.map { " as \($0)" } ?? "")
             }.joined(separator: ", ")
         }
-        guard record.options.isDisjoint(with: [.customCodec, .external]) else {
+        guard record.options.flags.isDisjoint(with: [.customCodec, .external]) else {
             return "See its `encode` method."
         }
         let parts =

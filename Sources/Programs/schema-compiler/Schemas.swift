@@ -7,9 +7,7 @@ struct Schemas {
         let line: Line
         let number: UInt8
         let name: String
-        /// The expression for the account whose existence a row implies.
-        let impliedAccount: String?
-        let level: Level?
+        let options: Options
     }
 
     private(set) var records: [Record] = []
@@ -42,12 +40,9 @@ struct Schemas {
             numbers[number.type] = number
         case "table":
             let (number, name) = (try words.byte("a number"), try words.name())
-            let account = words.skip("; implies") ? words.code(until: ";") : nil
             // A released table needs no level, because only facts write its rows.
-            let level = try words.level(isTest: true)
-            stateTables.append(
-                Table(line: line, number: number, name: name, impliedAccount: account, level: level)
-            )
+            let options = try Options(&words, allowed: ["since test", "implies"])
+            stateTables.append(Table(line: line, number: number, name: name, options: options))
             try claim("table \(number)", "table \(name)", for: line)
         case "admin":
             adminCommands.append(try AdminCommand(&words))

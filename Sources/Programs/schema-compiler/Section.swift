@@ -47,7 +47,7 @@ struct Section {
         guard !line.text.isEmpty else { throw line.error("describe \(key) in lines with `>`") }
         let arguments = try words.parenthesized()
         let value = words.skip("=") ? words.code(until: ";") : nil
-        let level = try words.level()
+        let level = try Options(&words, allowed: ["since"]).level
         fields.append(Field(line: line, name: name, type: .named(type), defaultValue: value))
         // The parsers take their unlabelled arguments before the description.
         let plain = arguments.prefix { !$0.prefix { $0 != " " }.hasSuffix(":") }

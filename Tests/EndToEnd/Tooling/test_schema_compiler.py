@@ -32,11 +32,11 @@ def _compile(directory, schema):
         ("row A\n    a: String? as tail\n    b: Bool\n", 2, "only the last field"),
         ("row A\n    a: String\n    init(b)\n", 3, "A has no field `b`"),
         ("union A\n    1 a\n    1 b\n", 3, "tag 1 already belongs to a"),
-        ("union A\n    1 a([UInt8] as sealed)\n", 2, "`as sealed` needs a field of a fact"),
         ("fact 1 A; since three\n", 1, "expected a feature level"),
         ("fact 1 A; since 3\n", 1, "a new fact needs `implies`"),
-        ("table 1 a; since 3\n", 1, "expected `test`"),
-        ("admin a.b -> C; since test\n    .read\n", 1, "expected a number"),
+        ("table 1 a; since 3\n", 1, "expected one of"),
+        ("row A; implies nil\n", 1, "expected one of"),
+        ("admin a.b -> C; since test\n    .read\n", 1, "expected a feature level"),
         ("section a: A\n    setting b: flag = true\n", 2, "describe b"),
     ],
 )
@@ -44,6 +44,14 @@ def test_a_mistake_is_reported_at_its_line(tmp_path, schema, line, message):
     file, result = _compile(tmp_path, schema)
     assert result.returncode == 1 and result.stderr.startswith(f"{file}:{line}: error: ") and message in result.stderr
     assert not (tmp_path / "Schemas.swift").exists()
+
+
+def test_sealed_fields_in_a_union_are_listed(tmp_path):
+    union = "union U\n    1 plain(Bool)\n    2 nested(Bool, s: S)\n    3 direct([UInt8] as sealed)\n"
+    _compile(tmp_path, f"struct S\n    secret: [UInt8] as sealed\n{union}fact 1 A\n    all: [U]\n")
+    [items] = [line for line in (tmp_path / "Schemas.swift").read_text().splitlines() if "encryptedItems" in line]
+    assert ".nested(_, let value1) = value { return [value1.secret] }" in items
+    assert ".direct(let value0) = value { return [value0] }" in items and ".plain" not in items
 
 
 def test_an_unchanged_output_is_not_written_again(tmp_path):
