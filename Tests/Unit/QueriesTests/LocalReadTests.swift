@@ -1,9 +1,11 @@
+import ChangeFeeds
 import Encryption
 import Homeserver
 import MatrixModel
 import Primitives
 import Projections
 import Queries
+import Synchronization
 import TestLiterals
 import Testing
 
@@ -166,6 +168,34 @@ struct LocalSyncTests {
         #expect(node.sync(user, since: since).isBehind)
         let sliding = try node.slidingSync(user, #"{"lists":{"all":{"ranges":[[0,9]]}}}"#)
         #expect(try sliding.view?.at("rooms", room) != nil)
+    }
+
+    @Test(
+        "Sliding sync ends a typing notification after a response from a node that lacks the join"
+    )
+    func typingInUnknownRoom() throws {
+        let joined = world.neighbour(of: alice)
+        world.room(joined, by: alice)
+        let ahead = FollowingNode(world)
+        ahead.advance()
+        node.unreachable = [world.map.partition(of: alice)]
+        var position: String?
+        func typists(at node: FollowingNode) throws -> [String]? {
+            let body =
+                #"{"lists":{"all":{"ranges":[[0,9]]}},"extensions":{"typing":{"enabled":true}}}"#
+            let response = try #require(try node.slidingSync(user, body, from: position).view)
+            position = response["pos"]?.string
+            return response.at("extensions", "typing", "rooms", joined, "content", "user_ids")?
+                .strings
+        }
+        let now = world.clock.withLock { $0 }
+        let end = now.adding(milliseconds: 30_000)
+        ahead.feed.setTyping(roomID: joined, userID: bob, until: end, now: now)
+        #expect(try typists(at: ahead) == [bob.raw])
+        #expect(try typists(at: node) == nil)
+        #expect(node.lags(behind: position, for: alice))
+        ahead.feed.setTyping(roomID: joined, userID: bob, until: nil, now: now)
+        #expect(try typists(at: ahead) == [])
     }
 
     @Test("An initial sync waits for the room of a membership that the account already has")

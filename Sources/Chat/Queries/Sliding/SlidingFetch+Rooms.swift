@@ -115,7 +115,7 @@ extension SlidingFetch {
             return updates == nil || isLeaving(room) ? room.sent : way
         }
         if room.isJoined {
-            guard !isDeferred(entry.partition, draft.deferred) else { return nil }
+            guard !base.isDeferred(entry.partition, draft.deferred) else { return nil }
             let window = SectionWindow(
                 since: nil,
                 until: base.applied(entry.partition),
@@ -123,7 +123,7 @@ extension SlidingFetch {
             )
             guard try addJoined(entry, selection, window, &draft) else { return nil }
         } else if entry.wasRemoved {
-            guard !isDeferred(entry.partition, draft.deferred),
+            guard !base.isDeferred(entry.partition, draft.deferred),
                 StreamPosition(entry.position).index <= base.applied(entry.partition)
             else { return nil }
             let details = [selection.configuration.detail]
@@ -242,7 +242,7 @@ extension SlidingFetch {
         for (number, entry) in base.account.memberships.enumerated()
         where entry.membership == .join && !initial.contains(entry.roomID) {
             guard rooms[entry.roomID] != nil, let selection = draft.selection[number],
-                !isDeferred(entry.partition, draft.deferred)
+                !base.isDeferred(entry.partition, draft.deferred)
             else { continue }
             let window = SectionWindow(
                 since: nil,

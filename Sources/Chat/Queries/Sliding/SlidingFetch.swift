@@ -103,12 +103,6 @@ struct SlidingFetch {
         }
     }
 
-    /// Returns whether the rooms of a partition cannot be served at present. Their sent state stays
-    /// unchanged.
-    func isDeferred(_ partition: PartitionID, _ deferred: Set<PartitionID>) -> Bool {
-        deferred.contains(partition) || base.isAhead(in: partition)
-    }
-
     /// A room that the user has joined, is invited to, has knocked on or was removed from, as of
     /// this response.
     struct CandidateRoom {

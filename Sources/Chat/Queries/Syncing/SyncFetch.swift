@@ -99,8 +99,25 @@ final class SyncFetch {
         return missing
     }
 
-    func isAhead(in partition: PartitionID) -> Bool {
+    private func isAhead(in partition: PartitionID) -> Bool {
         since?[partition].map { $0 > applied(partition) } ?? false
+    }
+
+    /// Returns whether the rooms of a partition cannot be served at present.
+    func isDeferred(_ partition: PartitionID, _ deferred: Set<PartitionID>) -> Bool {
+        deferred.contains(partition) || isAhead(in: partition)
+    }
+
+    /// Returns whether this response can contain the typing state and the account data of a room.
+    ///
+    /// - Parameter until: The index up to which the response covers the account's partition.
+    private func canUpdate(
+        _ entry: RoomMembership,
+        until: LogIndex,
+        deferring deferred: Set<PartitionID>
+    ) -> Bool {
+        entry.membership == .join && entry.entered <= until
+            && (!isDeferred(entry.partition, deferred) || since?.knows(entry) == true)
     }
 
     /// Whether the client has received changes of its account that this node has not applied.
@@ -183,10 +200,8 @@ final class SyncFetch {
                 || since.positions.contains(where: { $0.roomsUntil != nil })
         {
             let until = applied(sync.account)
-            let entries = account.memberships.filter { entry in
-                let isHeld = deferred.contains(entry.partition) || isAhead(in: entry.partition)
-                return entry.membership == .join && entry.entered <= until
-                    && (!isHeld || since.knows(entry))
+            let entries = account.memberships.filter {
+                canUpdate($0, until: until, deferring: deferred)
             }
             available = Set(entries.map(\.roomID))
         }
@@ -283,16 +298,16 @@ final class SyncFetch {
         // These rooms have only new account data or typing. A room that has not been sent yet will
         // include both when it is sent.
         for entry in account.memberships
-        where entry.membership == .join && entry.entered <= plan.accountUntil {
+        where canUpdate(entry, until: plan.accountUntil, deferring: deferred) {
             let data = items.byRoom[entry.roomID]
             let typing = typists[entry.roomID]
             guard data != nil || typing != nil, filter.permits(room: entry.roomID) else {
                 continue
             }
-            guard !deferred.contains(entry.partition), !isAhead(in: entry.partition) else {
+            guard !isDeferred(entry.partition, deferred) else {
                 // Room account data comes from the account's partition and is sent only once, as is
                 // typing. Unread counts are omitted because they would be stale.
-                if let since, since.knows(entry), let known = since[entry.partition] {
+                if let since, let known = since[entry.partition] {
                     let origin = PageToken.before(
                         entry.partition,
                         position: StreamPosition.after(known).raw,
