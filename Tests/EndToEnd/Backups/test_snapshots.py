@@ -189,6 +189,7 @@ def test_node_seeded_from_a_snapshot_receives_only_the_missing_data(context):
     done = one.join(new, token, "--from", str(file), "--recovery-file", str(key))
     assert done.returncode == 0 and "log entries from" in done.stderr, done.stderr
     one.nodes["b"] = new.start()
+    assert "the log is truncated" not in new.log_text() and not list(new.data.glob("log-damaged-*")), new.log_tail()
     messages = read_messages(anna, room)
     assert len(messages) > 2_000 and read_messages(anna.clone(new.port), room) == messages
     sent = node.metric("warbler_peer_sent_bytes_total")

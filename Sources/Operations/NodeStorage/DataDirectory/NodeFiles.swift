@@ -213,7 +213,8 @@ package struct NodeFiles: Sendable {
             log: records,
             state: rows,
             watermark: watermark.found,
-            hasPeers: (peers?.nodes.count ?? 0) > 1
+            hasPeers: (peers?.nodes.count ?? 0) > 1,
+            isSeeded: Self.exists(directory + "/seeded")
         ) {
             infoLog(.warning, Self.message(about: $0))
         }

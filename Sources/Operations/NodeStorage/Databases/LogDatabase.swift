@@ -29,6 +29,9 @@ package struct LogDatabase<Rows: KeyValueReader>: Sendable {
     package let watermark: DurabilityWatermark?
     /// Whether the configuration lists other nodes of the cluster.
     package var hasPeers = false
+    /// Whether a join filled the log from a snapshot. Such a log has acknowledged nothing, and so has
+    /// no watermark.
+    var isSeeded = false
     /// The maximum size of the table files that startup scans to determine what a corrupt table
     /// lost, if no other node holds the data. For a larger log, startup reports only the
     /// corruption, and `log verify` reports its extent.
@@ -121,7 +124,8 @@ package struct LogDatabase<Rows: KeyValueReader>: Sendable {
         }
         let recovery = LogRecovery(log: found, rows: rows, watermark: watermark)
         do {
-            let lost = try recovery.findings().filter(\.isDataLoss)
+            var lost = try recovery.findings().filter(\.isDataLoss)
+            if isSeeded { lost.removeAll { $0.result == .durabilityViolation(.watermarkMissing) } }
             return lost.isEmpty ? nil : LogCorruption(findings: lost, files: [])
         } catch LogError.store(let error) where error.code == .corruption {
             return LogTableCorruption(error: error)

@@ -22,11 +22,13 @@ package struct NodeDatabases: Sendable {
     ///
     /// - Parameter watermark: The durability watermark as it was found at startup.
     /// - Parameter hasPeers: Whether the configuration lists other nodes of the cluster.
+    /// - Parameter isSeeded: Whether this is the first start after a join from a snapshot.
     package init(
         log: RocksOptions,
         state: RocksOptions,
         watermark: DurabilityWatermark?,
         hasPeers: Bool = false,
+        isSeeded: Bool = false,
         onRepair: (DatabaseRepair) -> Void
     ) throws {
         func database(
@@ -35,6 +37,7 @@ package struct NodeDatabases: Sendable {
         ) -> LogDatabase<RocksKeyValueStore> {
             var database = LogDatabase(options: log, rows: rows, watermark: watermark)
             database.hasPeers = hasPeers
+            database.isSeeded = isSeeded && hasPeers
             database.checkRows = { if let corruption = check?.result() { throw corruption } }
             return database
         }
