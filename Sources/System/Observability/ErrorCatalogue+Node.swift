@@ -11,7 +11,7 @@ extension ErrorCatalogue {
             """
             Another process has locked the data directory. Only one `warblerd` can use a data \
             directory at a time. `warbler log accept-loss` also reports this code while the node \
-            is running.
+            is running, and `warbler migrate` reports it while any node of the cluster is running.
             """,
             """
             Stop the running node with `warbler setup --stop` and try again. If no node is \

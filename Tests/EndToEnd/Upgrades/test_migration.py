@@ -41,6 +41,10 @@ def _is_needed(node, *options):
     return json.loads(migrate(node, "--json", *options).stdout)["needed"]
 
 
+def _converts_files(node, *options):
+    return json.loads(migrate(node, "--json", *options).stdout)["converts_files"]
+
+
 def _await_stored_level(node):
     line(node, "cluster.feature-level", before="1", after="2", trigger="migration")
 
@@ -75,8 +79,10 @@ def test_inspection_converts_no_file(context, fixture):
     verify = ["log", "verify", "--config", str(node.config)]
     refused = node.cli(*verify, check=False)
     assert refused.returncode == 1 and "warbler migrate" in refused.stderr, refused
+    assert _converts_files(node, "--dry-run")
+    assert _is_needed(node, "--dry-run") == (recorded_level(node) == 1)
     assert directory_contents(node.data) == before
-    migrate(node)
+    assert _converts_files(node) and not _converts_files(node, "--dry-run")
     node.cli(*verify)
 
 
@@ -153,6 +159,7 @@ def test_crashed_cluster_keeps_its_data_and_agrees_on_the_uncommitted_entry(cont
     for listener in listeners:
         listener.close()
     assert refusal.returncode == 1 and "node b is running" in " ".join(refusal.stderr.split()), refusal
+    assert "E-NODE-LOCKED" in refusal.stderr
     assert directory_contents(nodes[0].data) == before
 
     for node in nodes:

@@ -52,6 +52,7 @@ package struct DirectoryMigration {
         let peers = try PeersFile.readUnverified(in: directory)
         var response = MigrationResponse(
             needed: needsLevel,
+            convertsFiles: request.dryRun && FileAuthentication.hasOlderFiles(in: directory),
             otherNodes: Int64(peers?.isRemoved == true ? 0 : peers?.others.count ?? 0)
         )
         guard !request.dryRun else { return response }
@@ -62,7 +63,7 @@ package struct DirectoryMigration {
         let files = try fileAuthentication(partitions: identity.partitions)
         if let files, !files.isComplete {
             try checkFreeSpace()
-            response.needed = true
+            response.convertsFiles = true
         }
         if !needsLevel { try files?.setOutdatedRowsAside(report: report) }
         try DataDirectoryIdentity.raiseLevel(to: .lowest, in: directory)
@@ -88,7 +89,7 @@ package struct DirectoryMigration {
                 continue
             }
             throw StartFailure(
-                .nodeVersion,
+                .nodeLocked,
                 "Cannot migrate while node \(other.name) is running at \(address). Nothing was "
                     + "changed. Stop all nodes first. If the running nodes have already been "
                     + "migrated, add --ignore-peers."

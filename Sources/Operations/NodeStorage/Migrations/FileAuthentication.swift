@@ -1,8 +1,10 @@
 import Encryption
+import Glibc
 import KeyFiles
 import KeyValue
 import MessageLog
 import Observability
+import Platform
 import Primitives
 import Projections
 import RocksKeyValue
@@ -25,6 +27,17 @@ struct FileAuthentication {
     /// Returns the paths of the databases, which need not exist.
     static func databases(in directory: String) -> [String] {
         ["log", "state", SearchIndexService.directoryName].map { "\(directory)/\($0)" }
+    }
+
+    /// Returns whether the header of a database file has version 1. Unlike `isComplete`, this needs
+    /// neither the root key nor a stopped node.
+    static func hasOlderFiles(in directory: String) -> Bool {
+        databases(in: directory).contains { path in
+            ((try? RocksKeyValueStore.storedFiles(in: path)) ?? []).contains {
+                (try? OpenFile("\(path)/\($0.name)", O_RDONLY).read(2, at: 8)) == [0, 1]
+                    && $0.epoch != nil
+            }
+        }
     }
 
     var isComplete: Bool { keyRings.node.ring.authenticatedFiles == .all }

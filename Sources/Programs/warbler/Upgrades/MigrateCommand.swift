@@ -47,10 +47,16 @@ struct MigrateCommand: ParsableCommand {
         }
         if node.json {
             node.show(response)
-        } else if !response.needed {
+        } else if !response.needed, !response.convertsFiles {
             Terminal.show("The node can start without a migration.")
+        } else if !dryRun {
+            Terminal.show(Self.notice)
+        } else if response.needed {
+            Terminal.show("The data directory needs a migration.")
         } else {
-            Terminal.show(dryRun ? "The data directory needs a migration." : Self.notice)
+            Terminal.show(
+                "The files have an older format. A migration or the next start converts them."
+            )
         }
     }
 }
