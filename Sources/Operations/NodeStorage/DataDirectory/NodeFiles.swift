@@ -176,10 +176,12 @@ package struct NodeFiles: Sendable {
             let highest = BuildInfo.release.levels.upperBound
             try DataDirectoryIdentity.raiseLevel(to: highest, in: directory)
         }
+        if purpose == .readOnly {
+            try FileAuthentication.checkIsComplete(in: directory, root: root.secret, isNew: isNew)
+        }
         keyRings = try NodeKeyRings(in: directory, root: root.secret, isNew: isNew)
         let peers = try PeersFile.read(keyRings.seal)
         let migration = FileAuthentication(keyRings, partitions: configuration.partitions.count)
-        if purpose == .readOnly { try migration.checkIsComplete() }
         try migration.setOutdatedRowsAside { infoLog(.warning, $0) }
         try migration.complete { infoLog(.warning, $0) }
         dataKeys = try Self.dataKeys(of: keyRings.node.ring)
@@ -211,7 +213,8 @@ package struct NodeFiles: Sendable {
             log: records,
             state: rows,
             watermark: watermark.found,
-            hasPeers: (peers?.nodes.count ?? 0) > 1
+            hasPeers: (peers?.nodes.count ?? 0) > 1,
+            isSeeded: Self.exists(directory + "/seeded")
         ) {
             infoLog(.warning, Self.message(about: $0))
         }

@@ -1,8 +1,10 @@
 import Encryption
+import Glibc
 import KeyFiles
 import KeyValue
 import MessageLog
 import Observability
+import Platform
 import Primitives
 import Projections
 import RocksKeyValue
@@ -27,15 +29,29 @@ struct FileAuthentication {
         ["log", "state", SearchIndexService.directoryName].map { "\(directory)/\($0)" }
     }
 
+    /// Returns whether the header of a database file has version 1. Unlike `isComplete`, this needs
+    /// neither the root key nor a stopped node.
+    static func hasOlderFiles(in directory: String) -> Bool {
+        databases(in: directory).contains { path in
+            ((try? RocksKeyValueStore.storedFiles(in: path)) ?? []).contains {
+                (try? OpenFile("\(path)/\($0.name)", O_RDONLY).read(2, at: 8)) == [0, 1]
+                    && $0.epoch != nil
+            }
+        }
+    }
+
     var isComplete: Bool { keyRings.node.ring.authenticatedFiles == .all }
 
-    /// Refuses an inspection that would have to convert the files, which cannot be undone.
-    func checkIsComplete() throws {
-        guard !isComplete else { return }
+    /// Refuses an inspection that would have to convert the files, which cannot be undone. Call this
+    /// before opening the key rings, which can rewrite them.
+    static func checkIsComplete(in directory: String, root: SecretKey, isNew: Bool) throws {
+        let ring = try NodeKeyRings.nodeRing(in: directory, root: root, isNew: isNew)
+        guard ring.authenticatedFiles != .all else { return }
         throw StartFailure(
             .nodeVersion,
-            "The files in \(keyRings.seal.directory) have an older format. Nothing was changed. "
-                + "Use the release that wrote them, or convert them with `warbler migrate`."
+            "The files in \(directory) have an older format. Nothing was changed. Use the "
+                + "release that wrote them, or run `warbler migrate` first. It also converts a "
+                + "corrupt log."
         )
     }
 
