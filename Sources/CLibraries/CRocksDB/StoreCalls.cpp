@@ -236,6 +236,8 @@ wdb_result wdb_write(wdb* store, const uint8_t* rep, size_t count, bool sync) {
         rocksdb::WriteOptions options;
         options.disableWAL = !store->use_wal;
         options.sync = sync && store->use_wal;
+        // Each row keeps a checksum until it is in the memtable. RocksDB supports only 0 and 8.
+        options.protection_bytes_per_key = 8;
         return warbler::RecordFailure(store, store->db->Write(options, &batch));
     });
 }

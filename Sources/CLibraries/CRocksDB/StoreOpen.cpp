@@ -117,6 +117,8 @@ ColumnFamilyOptions FamilyOptions(const wdb_options& options, const wdb_family& 
     // A family with only a few rows must not allocate a megabyte for them.
     result.arena_block_size = 64 * 1024;
     result.max_write_buffer_number = 3;
+    // A read or a flush then fails instead of using a row that faulty memory has changed.
+    result.memtable_protection_bytes_per_key = 4;
     result.level_compaction_dynamic_level_bytes = true;
     if (family.memtable_filter) {
         result.memtable_prefix_bloom_size_ratio = kMemtableFilterShare;
