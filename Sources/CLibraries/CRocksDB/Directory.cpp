@@ -131,26 +131,41 @@ Status ListDatabaseFiles(const std::string& directory, std::vector<StoredFile>* 
 bool HasCorruptHeader(const std::string& path, const Keyring& keyring) {
     // The magic, version, suite, epoch and store ID are identical in all files that use one key.
     constexpr size_t kSharedBytes = 32;
+    constexpr size_t kEpochOffset = 12;
     const size_t slash = path.rfind('/');
     const std::string directory = slash == std::string::npos ? "." : path.substr(0, slash);
     Header header;
     std::vector<StoredFile> files;
     if (!ReadHeader(path, &header) || Authenticates(header, keyring)) return false;
     if (!ListDatabaseFiles(directory, &files).ok()) return false;
-    std::set<uint32_t> tried;
+    // An intact header proves that the key ring belongs to this store.
+    Header intact;
+    std::set<uint32_t> proven;
     for (const StoredFile& file : files) {
-        if (!file.encrypted || tried.count(file.header.epoch) > 0) continue;
-        Header intact;
-        if (!ReadHeader(directory + "/" + file.name, &intact) || !Authenticates(intact, keyring)) {
+        if (!file.encrypted || proven.count(file.header.epoch) > 0) continue;
+        Header other;
+        if (!ReadHeader(directory + "/" + file.name, &other) || !Authenticates(other, keyring)) {
             continue;
         }
-        tried.insert(file.header.epoch);
+        intact = other;
+        proven.insert(file.header.epoch);
+    }
+    if (proven.empty()) return false;
+    for (const uint32_t epoch : keyring.Epochs()) {
+        // A wrong key would fail for all of its files, so a single file is no evidence against it.
+        const auto count = std::count_if(files.begin(), files.end(), [&](const StoredFile& file) {
+            return file.encrypted && file.header.epoch == epoch;
+        });
+        const bool is_trusted = proven.count(epoch) > 0 || count <= 1;
         Header repaired = header;
         std::copy_n(intact.begin(), kSharedBytes, repaired.begin());
-        if (repaired == header || Authenticates(repaired, keyring)) return true;
+        for (size_t i = 0; i < 4; i++) {
+            repaired[kEpochOffset + i] = static_cast<uint8_t>(epoch >> (24 - 8 * i));
+        }
+        if ((is_trusted && repaired == header) || Authenticates(repaired, keyring)) return true;
         // The conversion to version 2 skips a file with a corrupt header.
         repaired[9] = 1;
-        if (repaired == header || Authenticates(repaired, keyring)) return true;
+        if ((is_trusted && repaired == header) || Authenticates(repaired, keyring)) return true;
     }
     return false;
 }

@@ -25,8 +25,8 @@ struct StoredFile {
 rocksdb::Status ListDatabaseFiles(const std::string& directory, std::vector<StoredFile>* out);
 
 // Returns whether a file's header fails authentication although the key is correct. The evidence is
-// another file in the directory that authenticates, and that names either the same key or a key
-// under which this header also authenticates.
+// another file in the directory that authenticates. This header must then name that file's key, name
+// a key that no other file uses, or authenticate once its first 32 bytes are repaired.
 bool HasCorruptHeader(const std::string& path, const Keyring& keyring);
 
 // Makes a directory safe to open. RocksDB aborts on a file that is shorter than its header, and

@@ -209,6 +209,15 @@ bool Keyring::Holds(uint32_t epoch) const {
     return Find(epoch) != nullptr;
 }
 
+std::vector<uint32_t> Keyring::Epochs() const {
+    std::shared_lock lock(mutex_);
+    std::vector<uint32_t> epochs;
+    for (size_t i = 0; i < WDB_EPOCHS_MAX; i++) {
+        if (slots_[i].used) epochs.push_back(slots_[i].epoch);
+    }
+    return epochs;
+}
+
 bool Keyring::HasCurrent() const {
     std::shared_lock lock(mutex_);
     return has_current_;

@@ -10,6 +10,7 @@
 #include <memory>
 #include <shared_mutex>
 #include <string>
+#include <vector>
 
 namespace warbler {
 
@@ -71,6 +72,7 @@ class Keyring {
     bool SetCurrent(uint32_t epoch);
     bool Remove(uint32_t epoch);
     bool Holds(uint32_t epoch) const;
+    std::vector<uint32_t> Epochs() const;
     bool HasCurrent() const;
     uint32_t Current() const;
 

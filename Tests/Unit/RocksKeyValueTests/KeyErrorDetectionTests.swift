@@ -22,10 +22,11 @@ struct KeyErrorDetectionTests {
         try store.close()
     }
 
-    @Test("A correct key for one epoch does not validate the key of another epoch")
+    @Test("A correct key for one epoch does not validate a key that fails for several files")
     func otherEpoch() throws {
         let scratch = try Scratch()
         defer { scratch.remove() }
+        try Self.fill(scratch, try keyring())
         try Self.fill(scratch, try keyring())
         try scratch.open(keyring(epochs: [1, 2], current: 2)).close()
         let keys = try keyring(epochs: [2], current: 2)
@@ -37,6 +38,32 @@ struct KeyErrorDetectionTests {
             try store.verifyChecksums()
         }
         #expect(outcome == .wrongKey)
+    }
+
+    @Test("A changed header is corruption even if no other file uses its key")
+    func onlyFileOfKey() throws {
+        let scratch = try Scratch()
+        defer { scratch.remove() }
+        try Self.fill(scratch, try keyring())
+        let keys = try keyring(epochs: [1, 2], current: 2)
+        try scratch.open(keys).close()
+        let table = try #require(try scratch.files().first { $0.key.hasSuffix(".sst") })
+        // The last byte of the epoch is at offset 15.
+        for (name, content) in try scratch.files()
+        where name != table.key && content.count > 15 && content[15] == 1 {
+            try FileManager.default.removeItem(atPath: scratch("db/" + name))
+        }
+        for position in [0, 9, 12, 15, 20, 40, 70, 100] {
+            var content = table.value
+            content[position] ^= 0x40
+            try writeFile(scratch("db/" + table.key), content)
+            let outcome = try code {
+                let store = try scratch.open(keys)
+                defer { try? store.close() }
+                try store.verifyChecksums()
+            }
+            #expect(outcome == .corruption, "byte \(position)")
+        }
     }
 
     @Test("An encrypted store rejects plaintext files, and a plain store rejects encrypted files")
