@@ -70,6 +70,8 @@ package final class BlobReplicator: @unchecked Sendable {
     private let queue = DispatchQueue(label: "wbl-media", qos: .utility)
     /// The index up to which each partition's blob changes have been processed.
     private var seen: [PartitionID: LogIndex] = [:]
+    /// The rows from which each partition's blob changes were read.
+    private var spaces: [PartitionID: RowSpace] = [:]
     /// The partitions whose last blob changes could not be read.
     private var unread: Set<PartitionID> = []
     /// The index up to which the media store has each partition's files.
@@ -345,6 +347,7 @@ package final class BlobReplicator: @unchecked Sendable {
         guard !isStopped.load(ordering: .relaxed) else { return false }
         let isCurrent = knowsCursors
         let hasFailedBefore = unread.remove(partition) != nil
+        startOverIfReplaced(partition)
         do {
             // While the control partition is out of service, the last known cursor applies.
             try? setOffloaded(
@@ -371,6 +374,20 @@ package final class BlobReplicator: @unchecked Sendable {
             )
         }
         return false
+    }
+
+    /// Forgets what was read from a partition's previous replica, whose rows may have been wrong.
+    private func startOverIfReplaced(_ partition: PartitionID) {
+        let space = node.view().reader(partition).keys.space
+        guard let previous = spaces.updateValue(space, forKey: partition), previous != space else {
+            return
+        }
+        (seen[partition], copied[partition]) = (nil, nil)
+        missingBlobs.withLock { missingBlobs in
+            missingBlobs = missingBlobs.filter {
+                $0.value.isCorrupt || $0.value.file?.partition != partition
+            }
+        }
     }
 
     /// A region that is cut off must still copy its own files.
