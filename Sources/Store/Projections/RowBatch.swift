@@ -6,6 +6,11 @@ package import KeyValue
 /// It handles only bytes, so that generics do not slow down the apply path.
 package struct RowBatch: Sendable {
     package private(set) var writes = WriteBatch()
+    /// The hash of the changes of the entry that is being applied.
+    package var hash = ChangeHash()
+    /// Whether writes count towards `hash`. A write that can differ between intact replicas must
+    /// not count.
+    package var isHashing = true
     private var pending: [[UInt8]: [UInt8]?] = [:]
     /// The writes that `find` cannot see. They are recorded only if assertions are enabled.
     private var unreadKeys: Set<[UInt8]> = []
@@ -18,6 +23,7 @@ package struct RowBatch: Sendable {
 
     package mutating func put(_ key: [UInt8], _ value: [UInt8]) {
         writes.put(key, value, in: .state)
+        if isHashing { hash.put(key, value) }
         pending[key] = .some(value)
         whenAsserting { unreadKeys.remove(key) }
     }
@@ -25,11 +31,13 @@ package struct RowBatch: Sendable {
     /// Writes a row that is not read back within the same batch.
     package mutating func putUnread(_ key: [UInt8], _ value: [UInt8]) {
         writes.put(key, value, in: .state)
+        if isHashing { hash.put(key, value) }
         whenAsserting { unreadKeys.insert(key) }
     }
 
     package mutating func delete(_ key: [UInt8]) {
         writes.delete(key, in: .state)
+        if isHashing { hash.delete(key) }
         pending[key] = .some(nil)
         whenAsserting { unreadKeys.remove(key) }
     }
@@ -37,6 +45,7 @@ package struct RowBatch: Sendable {
     /// Deletes a range of rows that are not read back within the same batch.
     package mutating func deleteUnread(from lower: [UInt8], to upper: [UInt8]) {
         writes.deleteRange(from: lower, to: upper, in: .state)
+        if isHashing { hash.delete(from: lower, to: upper) }
         whenAsserting {
             unreadRanges.append((lower, upper))
             for (key, value) in pending where value != nil && Self.contains((lower, upper), key) {

@@ -118,6 +118,85 @@ struct ReplayTests {
         }
     }
 
+    /// Returns the hash of each entry. `restarts` decides after each batch whether a new projector
+    /// with empty caches continues.
+    private func hashes(
+        _ entries: ArraySlice<RandomFacts.Entry>,
+        in store: MemoryKeyValueStore,
+        generation: Generation = .first,
+        batchSize: () -> Int = { 1 },
+        restarts: () -> Bool = { false }
+    ) throws -> [UInt32] {
+        let space = RowSpace(Self.partition, generation)
+        func open() throws -> Projector {
+            Projector(space: space, store: store, applied: try StateReader(space, store).applied)
+        }
+        var (projector, rest, hashes) = (try open(), entries, [UInt32]())
+        while !rest.isEmpty {
+            for entry in rest.prefix(batchSize()) {
+                try projector.apply(entry.facts, at: entry.index, term: Term(1), clock: entry.clock)
+                hashes.append(projector.entryHash)
+                rest.removeFirst()
+            }
+            try store.write(projector.takeBatch().0, sync: false)
+            projector.written()
+            if restarts() { projector = try open() }
+        }
+        return hashes
+    }
+
+    @Test(
+        "The hash of an entry depends neither on batches nor on restarts nor on the generation",
+        arguments: UInt64(1)...12
+    )
+    func entryHashes(seed: UInt64) throws {
+        let entries = RandomFacts.entries(Self.count, seed: seed)[...]
+        let expected = try hashes(entries, in: makeStore())
+        #expect(Set(expected).count > entries.count / 4)
+        #expect(try hashes(entries, in: makeStore(), restarts: { true }) == expected)
+        var generator = SeededGenerator(seed: seed)
+        let grouped = try hashes(
+            entries,
+            in: makeStore(),
+            generation: Generation(255),
+            batchSize: { 1 + Int(generator.next() % 60) },
+            restarts: { generator.next() % 3 == 0 }
+        )
+        #expect(grouped == expected)
+    }
+
+    @Test("An entry that rewrites a changed row has another hash, even if the row is cached")
+    func changedRow() throws {
+        let space = RowSpace.first(of: Self.partition)
+        let clock = HybridTimestamp(milliseconds: 1)
+        func hash(depth: UInt64?) throws -> UInt32 {
+            let store = makeStore()
+            var projector = Projector(space: space, store: store)
+            let created = RoomCreated(roomID: "!r:t", version: "11", keyID: 7, creator: "@u:t")
+            try projector.apply(
+                [.roomCreated(created)],
+                at: LogIndex(1),
+                term: Term(1),
+                clock: clock
+            )
+            var batch = projector.takeBatch().0
+            try store.write(batch, sync: false)
+            let rows = StateReader(space, store)
+            let key = rows.keys.roomHead(try #require(try rows.room("!r:t")).number)
+            var head = try #require(try rows[key])
+            head.depth = depth ?? head.depth
+            batch = WriteBatch()
+            batch.put(key.bytes, head.encoded, in: .state)
+            try store.write(batch, sync: false)
+            projector = Projector(space: space, store: store)
+            let fact = Fact.roomPublished(RoomPublished(roomID: "!r:t", isPublic: true))
+            try projector.apply([fact], at: LogIndex(2), term: Term(1), clock: clock)
+            return projector.entryHash
+        }
+        #expect(try hash(depth: nil) == hash(depth: 0))
+        #expect(try hash(depth: nil) != hash(depth: 1))
+    }
+
     @Test("The random facts cover every kind and table, and overwrite each other's rows")
     func coverage() throws {
         let entries = RandomFacts.entries(Self.count, seed: 1)

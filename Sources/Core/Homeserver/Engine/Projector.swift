@@ -12,9 +12,12 @@ package struct Projector: Sendable {
     /// The layout of the rows that the projector writes.
     package let layout: RowLayout
     /// The rows that are not yet written to the store.
-    package internal(set) var batch = RowBatch()
+    package var batch = RowBatch()
     package private(set) var changes: [Change] = []
     package private(set) var applied: AppliedRow?
+    /// The hash of the row changes of the last entry. It depends neither on batch boundaries nor on
+    /// caches, so it is equal on all intact replicas that run the same release.
+    package private(set) var entryHash: UInt32 = 0
     /// Whether any entry was applied since the last batch was taken.
     private var hasApplied = false
 
@@ -58,6 +61,18 @@ package struct Projector: Sendable {
 
     package func group() throws -> GroupRow? { try self[keys.group] }
 
+    /// Returns whether this replica has the same rows as the other replicas before it applies
+    /// `facts`.
+    ///
+    /// A replica of the key partition can start at a `KeyLogBegun` entry. It then lacks rows until
+    /// that re-wrap is complete, and applies the entries differently.
+    package func hasAllRows(before facts: [Fact]) throws -> Bool {
+        guard partition == .keys else { return true }
+        if case .keyLogBegun? = facts.first { return false }
+        let erasure = try erasure()
+        return erasure.isComplete || erasure.begunAt == .zero
+    }
+
     /// Stores the partition's Raft group, which takes effect from the next entry to be applied.
     package mutating func put(_ group: GroupRow) { put(keys.group, group) }
 
@@ -80,7 +95,13 @@ package struct Projector: Sendable {
             default: try fact.payload.apply(into: &self, at: position)
             }
         }
-        if index.raw.isMultiple(of: 32) { try sweepCommandResults(at: index, clock: clock) }
+        entryHash = batch.hash.take()
+        if index.raw.isMultiple(of: 32) {
+            // A replica of the key partition lacks the results from before the start of its log.
+            batch.isHashing = false
+            defer { batch.isHashing = true }
+            try sweepCommandResults(at: index, clock: clock)
+        }
         applied = AppliedRow(index: index, term: term, clock: clock)
         hasApplied = true
     }
@@ -91,9 +112,12 @@ package struct Projector: Sendable {
     /// Returns the writes and change notifications accumulated since the last call. The batch
     /// includes the applied position.
     package mutating func takeBatch() -> (WriteBatch, [Change]) {
+        // The cached rows were hashed when they changed.
+        batch.isHashing = false
         putHeads()
         flushDeviceCounts()
         if let applied, hasApplied { putBlind(keys.applied, applied) }
+        batch.isHashing = true
         hasApplied = false
         defer { changes = [] }
         #if TEST_FEATURE_LEVEL
@@ -139,6 +163,11 @@ package struct Projector: Sendable {
     /// batch is written.
     mutating func putBlind<Value: RowValue>(_ key: RowKey<Value>, _ row: Value) {
         batch.putUnread(key.bytes, row.encoded)
+    }
+
+    /// Adds a row to the entry's hash. A cache calls this for a row that `takeBatch` writes later.
+    mutating func hashDeferred<Value: RowValue>(_ key: RowKey<Value>, _ row: Value) {
+        batch.hash.put(key.bytes, row.encoded)
     }
 
     /// Modifies a row if it exists.

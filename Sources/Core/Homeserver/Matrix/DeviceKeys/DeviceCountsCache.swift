@@ -80,6 +80,7 @@ extension Projector {
 
     mutating func putDeviceCounts(_ row: DeviceCountsRow, _ place: UserDeviceID) {
         deviceCounts.insert(row, place, isStored: false)
+        hashDeferred(keys.deviceCounts(place.userID, place.deviceID), row)
     }
 
     /// Modifies the counts of a device. Returns false, and changes nothing, if the device has no
@@ -89,7 +90,10 @@ extension Projector {
         _ place: UserDeviceID,
         _ body: (inout DeviceCountsRow) -> Void
     ) throws -> Bool {
-        if deviceCounts.change(place, body) { return true }
+        if deviceCounts.change(place, body), let row = deviceCounts[place] {
+            hashDeferred(keys.deviceCounts(place.userID, place.deviceID), row)
+            return true
+        }
         guard var row = try countsRow(place) else { return false }
         body(&row)
         putDeviceCounts(row, place)

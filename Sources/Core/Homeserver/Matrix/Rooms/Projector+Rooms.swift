@@ -31,6 +31,7 @@ extension Projector {
     mutating func setHead(_ room: UInt64, _ head: RoomHeadRow) {
         if !dirtyHeads.contains(room) { dirtyHeads.append(room) }
         heads[room] = head
+        hashDeferred(keys.roomHead(room), head)
     }
 
     mutating func putHeads() {
