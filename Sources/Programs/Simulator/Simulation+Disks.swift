@@ -99,7 +99,7 @@ extension Simulation {
 
     /// Returns whether a node's disk may lose data now. Only one disk may do so at a time, and the
     /// previous node must have recovered.
-    private func canTolerateLoss(at number: Int) -> Bool {
+    func canTolerateLoss(at number: Int) -> Bool {
         // A node that is joining or leaving temporarily counts towards no majority.
         guard !options.members.isOn, nodes.count > 2, lastNodeWithLoss.map(isRecovered) ?? true
         else {

@@ -41,17 +41,51 @@ extension Simulation {
         // The same bits select the leader that the fault seeks.
         let sought = Int(fault.choice >> 32) % histories.count
         let slot = slots.data.contains(sought) ? sought : slots.data[0]
-        let (node, partition) = (nodes[number], slots.partitions[slot])
-        guard histories[slot].members.voters.count > 1, node.process?.readPath != nil else {
-            return
+        try changeRow(in: slot, at: number, isWrittenByEntry: fault.choice >> 44 & 1 == 0)
+    }
+
+    /// Makes an entry of the key partition write a wrong row on one node.
+    ///
+    /// This partition has no Raft snapshots, so a restart would hide the row for good. The fault
+    /// therefore comes after all others.
+    func changeKeyRow() throws {
+        guard options.faults.kinds.contains(.changedRow) else { return }
+        let number = diskRandom.one(of: present)
+        guard canTolerateLoss(at: number) else { return }
+        for slot in histories.indices {
+            histories[slot].expectLoss(of: nodes[number].disk.durable[slot])
         }
-        var batch = WriteBatch()
-        batch.put(try node.disk.changedKey(in: partition), [1], in: .state)
-        try node.disk.state.write(batch, sync: false)
+        try changeRow(in: slots[.keys], at: number, isWrittenByEntry: true)
+    }
+
+    /// Causes an entry in the key partition while a wrong row there is not repaired.
+    func writeToDivergedKeyPartition() {
+        guard
+            nodes.contains(where: { $0.disk.changedRow?.partition == .keys && $0.disk.isDiverged })
+        else { return }
+        submitRotation(at: diskRandom.one(of: present), isCompromised: false)
+    }
+
+    /// - Parameter isWrittenByEntry: Whether the next entry counts as the cause of the row. Otherwise
+    ///   only a Raft snapshot reveals the row.
+    private func changeRow(in slot: Int, at number: Int, isWrittenByEntry: Bool) throws {
+        let (node, partition) = (nodes[number], slots.partitions[slot])
+        guard histories[slot].members.voters.count > 1, let process = node.process,
+            process.readPath != nil
+        else { return }
+        let key = try node.disk.changedKey(in: partition)
+        if isWrittenByEntry {
+            try process.stepped.writeWrongRow(key, [1], in: partition)
+            wake(number)
+        } else {
+            var batch = WriteBatch()
+            batch.put(key, [1], in: .state)
+            try node.disk.state.write(batch, sync: false)
+        }
         try node.disk.state.flush(wait: true)
         let replica = node.disk.durable[slot].replica
         node.disk.changedRow = ChangedRow(partition: partition, replica: replica)
-        note("fault \(fault.number): a row of \(partition) changed on node \(node.id)")
+        note("a row of \(partition) changed on node \(node.id)")
         lastNodeWithLoss = number
         report.faults += 1
     }

@@ -11,13 +11,15 @@ extension Simulation {
         guard !isHealed else { return }
         events.add(.keyRotation, at: now + keyRandom.within(Span.seconds(1)...Span.seconds(20)))
         let number = keyRandom.one(of: present)
-        guard let process = nodes[number].process, process.readPath != nil,
-            nodes[number].pausedUntil <= now
-        else { return }
-        let rotation = RotateServerKeys(
-            isCompromised: keyRandom.happens(.perMille(300)),
-            removedNodes: 0
-        )
+        guard nodes[number].process?.readPath != nil, nodes[number].pausedUntil <= now else {
+            return
+        }
+        submitRotation(at: number, isCompromised: keyRandom.happens(.perMille(300)))
+    }
+
+    func submitRotation(at number: Int, isCompromised: Bool) {
+        guard let process = nodes[number].process else { return }
+        let rotation = RotateServerKeys(isCompromised: isCompromised, removedNodes: 0)
         let command = Command(
             id: process.node.mintCommandID(),
             resultLifetime: 0,

@@ -404,6 +404,7 @@ package final class Simulation {
     /// Checks whether the cluster has converged, and throws if a deadline has passed.
     private func checkConvergence() throws {
         let passed = now - closesSince
+        writeToDivergedKeyPartition()
         // The later rounds start with the leaders in place, because a move could hide a lost
         // message.
         if population.isIdle, devices.isIdle(at: now), areMembersSettled, isEqual, areDisksHealthy,
@@ -412,7 +413,10 @@ package final class Simulation {
             groups.checker.problem == nil, groups.planned.isEmpty,
             try upgradeProblem == nil, try areMessagesApplied
         {
-            if report.settledAfter == 0 { report.settledAfter = passed }
+            if report.settledAfter == 0 {
+                report.settledAfter = passed
+                try changeKeyRow()
+            }
             finalRoundsLeft -= 1
             report.isSettled = finalRoundsLeft == 0
             guard !report.isSettled else { return }

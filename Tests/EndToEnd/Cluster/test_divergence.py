@@ -8,7 +8,7 @@ import pytest
 from harness.alerts import firing
 from harness.cluster import Cluster
 from harness.eventually import eventually
-from harness.matrix import Client
+from harness.matrix import Client, Refused
 from harness.node import SERVER_NAME, Release, binary
 from harness.raft_snapshots import SHORT_SNAPSHOTS, data_partitions
 from harness.wire import Transport
@@ -20,9 +20,10 @@ REPAIRS = "warbler_divergence_repairs_total"
 class Scene:
     """Three nodes with one data partition, which takes a snapshot only when a test writes enough."""
 
-    def __init__(self, context, release=Release.CURRENT, **testing):
+    def __init__(self, context, release=Release.CURRENT, *, has_default_snapshots=False, **testing):
         context.transport = Transport.TLS
-        testing = {"snapshot_log_bytes": 65_536, "truncation_wait_seconds": 0, "alert_hold_seconds": 2, **testing}
+        snapshots = {} if has_default_snapshots else {"snapshot_log_bytes": 65_536, "truncation_wait_seconds": 0}
+        testing = snapshots | {"alert_hold_seconds": 2} | testing
         settings = {"partitions": {"count": 1}, "testing": testing, "metrics": {"serve": "everyone"}}
         self.cluster = Cluster(context, 3, settings | {"rate_limits": None, "limits": None}, release=release)
         self.nodes = list(self.cluster.nodes.values())
@@ -110,6 +111,57 @@ def test_changed_row_is_repaired_without_a_command(context, case):
     scene.sent.append(there.send(scene.room, "last", "after the repair"))
     page = there.get(there.room_path(scene.room, "messages?dir=b&limit=4"))["chunk"]
     assert [event["event_id"] for event in reversed(page)] == scene.sent
+
+
+def _served(scene, node, path):
+    """Returns the body of a response from one node, or None if the node refuses the request."""
+    with scene.anna.clone(node.port) as client:
+        try:
+            return client.get(path)
+        except Refused:
+            return None
+
+
+@pytest.mark.timeout(240)
+@pytest.mark.parametrize("case", ["follower", "leader"])
+def test_wrong_row_is_not_served_ten_seconds_after_its_entry(context, case):
+    scene = Scene(context, has_default_snapshots=True)
+    a, b, c = scene.nodes
+    scene.forge(c, "head", "1", "--room", scene.room)
+    scene.lead_from(c if case == "leader" else a)
+
+    def members():
+        summary = _served(scene, c, f"/_matrix/client/v1/room_summary/{scene.room}")
+        return summary and summary["num_joined_members"]
+
+    assert members() == 99
+    scene.anna.send(scene.room, "first", "This event rewrites the room's head.")
+    eventually(members, "the wrong row is no longer served", 10, until=lambda count: count != 99)
+    eventually(members, "the node serves the majority's row", until=lambda count: count == 1)
+    scene.await_equal_rows()
+    assert [node.metric(REPAIRS) for node in (a, b, c)] == [0, 0, 1]
+    assert data_partitions(a)[1]["snapshot_index"] == 0
+
+
+@pytest.mark.timeout(240)
+def test_wrong_row_of_the_key_partition_is_not_served_ten_seconds_after_its_entry(context):
+    scene = Scene(context, has_default_snapshots=True)
+    a, b, c = scene.nodes
+    event = scene.anna.send(scene.room, "first", "needle")
+    scene.forge(c, "roomKey", "1", "--room", scene.room)
+    # A leader would replicate what it reads from the wrong row.
+    scene.lead_from(a)
+
+    def is_readable():
+        return "needle" in json.dumps(_served(scene, c, scene.anna.room_path(scene.room, f"event/{event}")))
+
+    assert not is_readable()
+    # The rotation re-wraps each key that is not destroyed.
+    a.cli("keys", "rotate", "--cluster")
+    eventually(is_readable, "the node serves the majority's key", 10)
+    assert (c.data / "divergence-keys-discarded").exists()
+    scene.await_equal_rows()
+    assert [node.metric(REPAIRS) for node in (a, b, c)] == [0, 0, 1]
 
 
 @pytest.mark.timeout(240)

@@ -29,6 +29,10 @@ struct Forger: ParsableCommand {
         case alias
         /// Makes `@anna` of the given partition an owner and denies 127.0.0.9, only in the rows.
         case access
+        /// Counts 99 joined members in the head of the room `--room`, which each event rewrites.
+        case head
+        /// Marks the key of the room `--room` as destroyed, only in the rows of the key partition.
+        case roomKey
     }
 
     @Argument(help: "The data folder.") var data: String
@@ -37,15 +41,19 @@ struct Forger: ParsableCommand {
     @Argument var forgery: Forgery
     @Argument(help: "Which line, from 1, or which partition.") var line: Int
     @Flag(help: "Leave the log as it is.") var rowsOnly = false
-    @Option(help: "The room ID for the alias.") var room = ""
+    @Option(help: "The room ID.") var room = ""
 
     func run() throws {
         let root = try RootKeySource.file(path: key).load(RootKeyPolicy(dataDirectory: data)).secret
         let keyRing = try KeyRingFile(directory: data + "/keys").load(root: root).ring
         let store = try open("log", LogFamilies.all, .synced, keyRing)
         let state = try open("state", [.state], .noWAL, keyRing)
-        if forgery == .alias || forgery == .access {
-            try forgery == .alias ? changeAlias(in: state) : changeAccess(in: state)
+        if [.alias, .access, .head, .roomKey].contains(forgery) {
+            switch forgery {
+            case .alias: try changeAlias(in: state)
+            case .access: try changeAccess(in: state)
+            default: try changeRoom(in: state)
+            }
             try state.close()
             return try store.close()
         }
@@ -108,6 +116,22 @@ struct Forger: ParsableCommand {
             row.encoded,
             in: .state
         )
+        try state.write(batch, sync: false)
+    }
+
+    private func changeRoom(in state: RocksKeyValueStore) throws {
+        let rows = StateReader(try space(of: PartitionID(UInt16(line)), in: state), state)
+        guard let room = try rows.room(RoomID(trusted: room)),
+            var head = try rows[rows.keys.roomHead(room.number)]
+        else { throw ValidationError("no such room") }
+        var batch = WriteBatch()
+        if forgery == .head {
+            head.counts = RoomCounts(joined: 99)
+            batch.put(rows.keys.roomHead(room.number).bytes, head.encoded, in: .state)
+        } else {
+            let keys = StateKeys(try space(of: .keys, in: state))
+            batch.put(keys.wrappedKey(room.keyID).bytes, [], in: .state)
+        }
         try state.write(batch, sync: false)
     }
 

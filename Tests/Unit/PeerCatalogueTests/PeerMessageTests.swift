@@ -210,6 +210,12 @@ struct PeerMessageTests {
             "0e01" + "0000000000000007" + "01" + "ac02" + "05"
         ),
         (
+            .rowHashes(rowHashes),
+            "4d01" + "00000002" + "03312e32"
+                + "01" + "0001" + "0000000000000002" + "03" + "ac02" + blobHex + "00000009"
+                + "00" + "00" + "01" + "0004" + "0000000000000005" + "06"
+        ),
+        (
             .snapshotReport(
                 SnapshotReport(
                     from: NodeID(2),
@@ -307,6 +313,22 @@ struct PeerMessageTests {
     /// The type of each golden message, by name.
     private static var types: [String: any PeerPayload.Type] {
         Dictionary(golden.map { type(of: $0.0.payload) }.map { ("\($0)", $0) }) { $1 }
+    }
+
+    private static var rowHashes: RowHashReport {
+        var report = RowHashReport(from: NodeID(2), release: "1.2")
+        report.spans = [
+            RowHashReport.Span(
+                partition: PartitionID(1),
+                replica: ReplicaID(2),
+                after: LogIndex(3),
+                through: LogIndex(300),
+                chain: blob,
+                hash: 9
+            )
+        ]
+        report.consents = [.init(partition: PartitionID(4), replica: ReplicaID(5), tick: 6)]
+        return report
     }
 
     private static var nodeReport: NodeReport {

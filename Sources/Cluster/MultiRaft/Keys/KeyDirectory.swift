@@ -39,8 +39,9 @@ package final class KeyDirectory<Store: KeyValueReader>: KeyReader, Sendable {
         state.withLock {
             $0.rows = StateReader(space, store)
             $0.known = [:]
+            $0.invalidationCount += 1
         }
-        reloadGenerations()
+        reloadGenerations(isReplacement: true)
     }
 
     private var rows: StateReader { state.withLock { $0.rows } }
@@ -70,12 +71,15 @@ package final class KeyDirectory<Store: KeyValueReader>: KeyReader, Sendable {
     /// Reads the server key generations again. Call this when the key partition's rows change.
     ///
     /// Generations are only ever added, so a failed read or a replay forgets none.
-    func reloadGenerations() {
+    ///
+    /// - Parameter isReplacement: Whether the rows replace those of a replica that may be wrong.
+    func reloadGenerations(isReplacement: Bool = false) {
         generationSecrets.withLock { secrets in
             let (known, before) = state.withLock { ($0.generations, $0.generationRows) }
-            let stored = (try? rows.serverKeyGenerations()) ?? []
-            let all = Set(before + stored).sorted { $0.keyID < $1.keyID }
-            guard known.count <= all.count else { return }
+            let stored = try? rows.serverKeyGenerations()
+            let kept = isReplacement && stored != nil ? [] : before
+            let all = Set(kept + (stored ?? [])).sorted { $0.keyID < $1.keyID }
+            guard isReplacement || known.count <= all.count else { return }
             for id in [ServerSecret.tokenMAC.rawValue] + all.map(\.keyID) {
                 if case .found(let secret) = key(id) { secrets[id] = secret }
             }

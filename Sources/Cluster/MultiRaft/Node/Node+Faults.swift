@@ -1,5 +1,5 @@
 package import Partitions
-import Primitives
+package import Primitives
 
 /// Fault isolation: a partition can be out of service on this node while the node serves the
 /// others. See `PartitionFault`.
@@ -7,6 +7,12 @@ extension Node {
     /// The current faults, sorted by partition.
     package var faults: [PartitionFault] {
         shared.faults.values.sorted { $0.partition < $1.partition }
+    }
+
+    /// Records when a node's process started. A restart ends that node's stop lease, for which the
+    /// repair of a diverged replica waits.
+    package func recordStart(of node: NodeID, at time: WallTime) {
+        scheduler.inbox.put(.control { $0.recordStart(of: node, at: time) })
     }
 
     func isServed(_ partition: PartitionID) -> Bool { shared.faults[partition] == nil }

@@ -160,11 +160,15 @@ extension Node {
             snapshot: seeded == nil ? nil : usableSnapshot(of: partition),
             seed: shared.random(32)
         )
+        let inbox = scheduler.inbox
         let token = shared.register(read: { [shared, keys, stateStore, delegate, failed] index in
             // There is no index if the new replica has failed too, or if the node is stopping.
             guard index != nil else { return }
             // Until this point, keys are served from the previous replica's rows.
-            if partition == .keys { keys.use(space) }
+            if partition == .keys {
+                keys.use(space)
+                inbox.put(.control { $0.forgetKeys() })
+            }
             shared.clearFault(partition)
             shared.leases.noteOldRows()
             // A log replay does not report the removal of a row that only the previous replica had.

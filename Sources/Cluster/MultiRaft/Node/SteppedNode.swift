@@ -2,6 +2,7 @@ package import KeyValue
 package import MessageLog
 package import Partitions
 package import Primitives
+import Projections
 import Synchronization
 
 /// A single-threaded driver for a node, whose owner decides when each loop takes a step and
@@ -72,6 +73,14 @@ package final class SteppedNode<Store: KeyValueStore> {
         items.removeAll(keepingCapacity: true)
         _ = node.scheduler.inbox.take(into: &items, until: .zero)
         _ = try scheduler.pass(items)
+    }
+
+    /// Writes a row as if the next entry of a partition had changed it on this node only.
+    package func writeWrongRow(_ key: [UInt8], _ value: [UInt8], in partition: PartitionID) throws {
+        var batch = WriteBatch()
+        batch.put(key, value, in: .state)
+        try node.stateStore.write(batch, sync: false)
+        node.scheduler.inbox.put(.control { $0.addToNextEntry(key, value, of: partition) })
     }
 
     /// Returns the status of every replica, in partition order.

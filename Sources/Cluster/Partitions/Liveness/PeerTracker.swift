@@ -60,6 +60,8 @@ struct PeerTracker: Sendable {
     var isStopping = false
     /// The peers that have announced that they are about to stop.
     var stopping: Set<NodeID> = []
+    /// The start of each node's latest known process, which can end that node's stop lease.
+    var starts: [NodeID: WallTime] = [:]
     /// Whether this node has all uploaded files that it can fetch.
     var hasFiles = false
     /// The peers whose last heartbeat reported that they have those files.

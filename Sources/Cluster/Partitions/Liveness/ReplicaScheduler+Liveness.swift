@@ -253,6 +253,8 @@ extension ReplicaScheduler {
         output.heartbeat = number
         let reached = peerTracker.nodes.filter { peerTracker.links.isSteady($0, tick) }
         let unreached = self.unreached(by: own)
+        let declinesLeadership =
+            withholdsReplica() || (peerTracker.isUnfit && !peerTracker.isImpaired(own))
         for node in peerTracker.nodes {
             let heartbeat = CoalescedHeartbeat(
                 from: own,
@@ -262,7 +264,7 @@ extension ReplicaScheduler {
                 floor: floor,
                 // A node that must not lead reports no space, so that no peer transfers leadership
                 // to it. The peers of an impaired node know the actual cause.
-                space: peerTracker.isUnfit && !peerTracker.isImpaired(own) ? .critical : space,
+                space: declinesLeadership ? .critical : space,
                 isStopping: peerTracker.isStopping,
                 hasFiles: peerTracker.hasFiles,
                 reached: reached,

@@ -51,6 +51,7 @@ extension PeerMessage {
         case SnapshotTransferMessage.kind:
             self = .snapshotTransfer(try .read(version, from: &reader))
         case SnapshotReport.kind: self = .snapshotReport(try .read(version, from: &reader))
+        case RowHashReport.kind: self = .rowHashes(try .read(version, from: &reader))
         case ShippedEnds.kind: self = .shippedEnds(try .read(version, from: &reader))
         default:
             guard let type = services.first(where: { $0.kind == kind }) else {

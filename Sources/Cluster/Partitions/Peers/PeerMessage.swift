@@ -38,6 +38,8 @@ package enum PeerMessage: Hashable, Sendable {
     indirect case snapshotTransfer(SnapshotTransferMessage)
     /// The sender's progress with Raft snapshots.
     indirect case snapshotReport(SnapshotReport)
+    /// The hashes of the sender's recent row changes.
+    indirect case rowHashes(RowHashReport)
     /// The log entries that the backup targets still need.
     case shippedEnds(ShippedEnds)
     /// A message between two instances of a service, which the node itself does not handle.
@@ -65,6 +67,7 @@ package enum PeerMessage: Hashable, Sendable {
         case .repairResponse(let payload): payload
         case .snapshotTransfer(let payload): payload
         case .snapshotReport(let payload): payload
+        case .rowHashes(let payload): payload
         case .shippedEnds(let payload): payload
         case .service(let message): message.payload
         }
@@ -131,6 +134,7 @@ extension SchedulerInput {
         case .typing(let typing): .remoteTyping(typing)
         case .presence, .spent, .keyRingSync, .keyDestruction, .snapshotTransfer, .service: nil
         case .snapshotReport(let report): .snapshotReport(report)
+        case .rowHashes(let report): .rowHashes(report)
         case .shippedEnds(let ends): .shipped(ends, isLocal: false)
         case .addReplicas(let addReplicas): .addReplicas(addReplicas)
         case .repairRequest(let wanted): .repairRequest(wanted)

@@ -70,6 +70,7 @@ extension ReplicaScheduler {
         case .request(let request): recovery.rejects(request.from)
         case .heartbeat(let heartbeat): recovery.rejects(heartbeat.from)
         case .snapshotReport(let report): recovery.rejects(report.from)
+        case .rowHashes(let report): recovery.rejects(report.from)
         case .addReplicas(let request): request.replicas.contains { recovery.rejects($0.id.node) }
         default: false
         }

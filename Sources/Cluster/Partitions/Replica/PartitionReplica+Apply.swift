@@ -138,10 +138,12 @@ extension PartitionReplica {
             input = try decode(entry)
         }
         let before = projector.changes.count
+        try prepareRowHash(of: input)
         if let group = try projector.apply(input) {
             adopt(group.members, restarted: input.restart?.number)
             mustStoreCommit = true
         }
+        comparison.history?.append(projector.entryHash)
         settle(entry, changesFrom: before, reading, &output)
         noteForSnapshots(entry, facts: input.facts)
     }

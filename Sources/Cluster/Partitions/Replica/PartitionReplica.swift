@@ -84,6 +84,8 @@ package struct PartitionReplica: Sendable {
     var closed = ClosedTimestampState()
     var freshness = Freshness()
     var snapshotting = SnapshotTaking()
+    var comparison = RowComparison()
+    var discarding = Discarding()
     /// The layout of the rows, or nil if this replica takes no Raft snapshots.
     var snapshotLayout: RowLayout?
     /// The last log index when the replica was opened.

@@ -423,6 +423,7 @@ package struct ReplicaScheduler: Sendable {
         case .trimLog(let partition, let index, let token):
             trims.append((partition, index, token))
         case .snapshotReport(let report): take(report)
+        case .rowHashes(let report): try take(report, reading, &output)
         case .snapshotTask(let outcome): snapshots.outcome = outcome
         case .shipped(let ends, let isLocal): take(shipped: ends, isLocal: isLocal, &output)
         case .keysChanged(let destroyed):
@@ -528,6 +529,7 @@ package struct ReplicaScheduler: Sendable {
         giveUpLateRequests(&output)
         repeatReads(&output)
         try reconcileMembers(reading, &output)
+        try reportRowHashes(reading, &output)
     }
 
     /// Processes a replica's Raft `Ready` output until none remains or the byte budget is spent.

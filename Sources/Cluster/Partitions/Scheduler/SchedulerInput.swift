@@ -66,6 +66,8 @@ package enum SchedulerInput: Sendable {
     case trimLog(PartitionID, through: LogIndex, token: UInt64)
     /// Another node's progress with Raft snapshots.
     case snapshotReport(SnapshotReport)
+    /// The hashes of another node's recent row changes.
+    case rowHashes(RowHashReport)
     /// The result of a `SnapshotTask`.
     case snapshotTask(SnapshotTask.Outcome)
     /// The log entries that the backup targets still need, from this node or from another.

@@ -1,12 +1,8 @@
 import Encryption
-import Homeserver
 import Primitives
 import Raft
 
 /// Handles a Raft snapshot whose digest differs from that of another replica.
-///
-/// A replica that differs from the majority is replaced like one that has lost its log. Its
-/// successor has a new ID, so no replica ever forgets a vote or an acknowledged entry.
 extension PartitionReplica {
     /// Whether a seal needs the agreement of several replicas. A single voter seals its own digest.
     var hasSeveralVoters: Bool { raft.configuration.voters.count > 1 }
@@ -23,43 +19,24 @@ extension PartitionReplica {
         }
     }
 
-    /// Acts on a written snapshot whose digest is not the sealed one.
-    ///
-    /// - Throws: `Divergence` if the replica must be replaced.
-    mutating func resolveDivergence(_ peers: PeerTracker, _ output: inout SchedulerOutput) throws {
+    /// Acts on a written snapshot whose digest is not the sealed one. Returns the evidence if the
+    /// replica must be replaced.
+    mutating func divergenceFromSeal() -> Divergence? {
         guard let attempt = snapshotting.attempt, let sealed = attempt.sealedDigest,
             let own = snapshotting.summary, attempt.isWritten, own.digest != sealed
-        else { return }
+        else { return nil }
         // A restore or an accepted loss can change the entries before an old snapshot. A new
         // snapshot shows whether the replicas really differ.
         guard attempt.index > max(lastIndexAtOpening, catchUpTarget) else {
-            return snapshotting.abandon()
+            snapshotting.abandon()
+            return nil
         }
         guard attempt.hasSeveralVoters, hasSeveralVoters else {
-            return snapshotting.fail(.diverged, retryAt: .max)
+            snapshotting.fail(.diverged, retryAt: .max)
+            return nil
         }
         snapshotting.problem = .diverged
-        // Only a quorum can add the successor, and it could never get this replica's vote again.
-        guard hasQuorumOfOthers(peers) else { return }
-        let found = divergence(own, from: .majority, sealed)
-        output.divergences.append(found)
-        // Caches, such as the one for sessions, must not serve what they read from these rows.
-        output.applied.append(
-            AppliedChanges(partition: id, applied: visible, changes: [.partitionReplaced(id)])
-        )
-        throw found
-    }
-
-    private func hasQuorumOfOthers(_ peers: PeerTracker) -> Bool {
-        let members = raft.configuration
-        let quorum = JointQuorum(incoming: members.voters, outgoing: members.outgoingVoters)
-        let outcome = quorum.outcome { voter in
-            let heartbeats = peers.isLive(voter.node) ? peers.lastHeartbeats[voter.node] ?? [] : []
-            return heartbeats.contains {
-                $0.partition == id && $0.replica == voter && $0.state != .gone
-            }
-        }
-        return outcome == .won
+        return divergence(own, from: .majority, sealed)
     }
 
     private func divergence(

@@ -125,6 +125,9 @@ extension PartitionReplica {
             decider = loaded.decider
             decider.space = space
             projector = loaded.projector
+            comparison = RowComparison()
+            // Only a successor returns a withheld partition to service.
+            if !discarding.isWithheld { discarding.verdict = nil }
             applied = loaded.snapshot.index
             visible = applied
             // The offer had the leader's members, but later entries change those of the snapshot.

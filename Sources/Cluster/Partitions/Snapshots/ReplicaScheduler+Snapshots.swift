@@ -79,7 +79,7 @@ extension ReplicaScheduler {
         if let outcome = snapshots.outcome.take() { finishTask(outcome, &log) }
         if tick >= snapshots.nextPassTick {
             snapshots.nextPassTick = tick + Self.passTicks
-            let own = try passOverReplicas(&log, &output)
+            let own = try passOverReplicas(&log, reading, &output)
             report(own, stores.layout, &output)
             try proposeSnapshotEntries(own, stores.layout, reading, &output)
             try truncateLogs(stores, &log, reading)
@@ -159,19 +159,23 @@ extension ReplicaScheduler {
     /// Completes the sealed snapshots, and returns the progress of this node's replicas.
     private mutating func passOverReplicas(
         _ log: inout LogBatch,
+        _ reading: ClockReading,
         _ output: inout SchedulerOutput
     ) throws -> [PartitionID: SnapshotReport.Replica] {
         var progress: [PartitionID: SnapshotReport.Replica] = [:]
-        let peers = peerTracker
-        let reports = peers.nodes.compactMap { snapshots.reports[$0]?.report }
+        let reports = peerTracker.nodes.compactMap { snapshots.reports[$0]?.report }
         for id in snapshotPartitions {
-            try with(id) { [tick] replica in
+            let found = try with(id) { [tick] replica -> Divergence? in
                 try replica.refreshSnapshotRows(tick)
                 replica.finishSnapshot(into: &log)
                 progress[id] = replica.snapshotProgress(tick)
                 replica.compareDigest(with: reports, &output)
-                // This comes last, so that the peers still receive a discarded replica's digest.
-                try replica.resolveDivergence(peers, &output)
+                return replica.divergenceFromSeal()
+            }
+            // This comes last, so that the peers still receive a discarded replica's digest. A
+            // majority has sealed the same snapshot, so the discard needs no consent.
+            if let found = found ?? nil {
+                try discard(found, needsConsent: false, reading, &output)
             }
             // Asking for a missed snapshot is useless until there is space to write it.
             if space == .critical, progress[id]?.progress == .missed { progress[id] = nil }

@@ -15,8 +15,9 @@ package struct Divergence: Error, Sendable {
 
     package let partition: PartitionID
     package let index: LogIndex
-    /// The digest of this node's rows.
+    /// The digest of this node's rows, or the range and the hash of its row changes.
     package let digest: Digest
+    /// The tables of the Raft snapshot. The list is empty if row changes were compared.
     package let tables: [TableSummary]
     package let counterpart: Counterpart
     package let otherDigest: Digest
