@@ -257,7 +257,7 @@ struct LaterChangeTests {
         #expect(try kept([ban, unban], discarding: ["ban:@m:t"]).isEmpty)
         #expect(try kept([kick, ban], discarding: ["ban"]) == ["$kick"])
         #expect(try kept([ban, unban, join], discarding: ["unban"]) == ["$ban"])
-        #expect(try kept([member("$own", "leave", by: "@a:t")]).isEmpty)
+        #expect(try kept([member("$own", "leave", by: "@a:t")]) == ["$own"])
     }
 
     @Test("Bans and removals in the replacements of an upgraded room apply to the restored room")
@@ -493,7 +493,7 @@ struct LostAccountTests {
 }
 
 extension Fact {
-    fileprivate func moved(to room: RoomID) -> Fact {
+    func moved(to room: RoomID) -> Fact {
         guard case .eventAppended(let fact) = self else { return self }
         return .eventAppended(EventAppended(roomID: room, event: fact.event))
     }

@@ -12,9 +12,15 @@ struct ProjectedRows: Equatable {
     private var values: [[UInt8]] = []
 
     init(_ facts: [Fact], in partition: PartitionID = .control) throws {
+        try self.init(entries: [facts], in: partition)
+    }
+
+    init(entries: [[Fact]], in partition: PartitionID = .control) throws {
         let store = MemoryKeyValueStore(families: [.state])
         var projector = Projector(space: .first(of: partition), store: store)
-        try projector.apply(facts, at: LogIndex(2), term: Term(1), clock: .zero)
+        for (index, facts) in zip(UInt64(2)..., entries) {
+            try projector.apply(facts, at: LogIndex(index), term: Term(1), clock: .zero)
+        }
         try store.write(projector.takeBatch().0, sync: false)
         var (keys, values) = (keys, values)
         try store.scan(from: [], to: [0xFF], in: .state, reverse: false) { key, value in
@@ -130,11 +136,17 @@ struct SnapshotFactsTests {
         let kind = AccountKindSet(userID: "@a:t", kind: .external(until: 500))
         let email = EmailSet(userID: "@a:t", row: EmailRow([8], setAt: 5))
         let digest = EmailDigestSet(userID: "@a:t", row: .init(isSubscribed: false))
+        let ignored = AccountDataSet(
+            userID: "@a:t",
+            roomID: nil,
+            type: "m.ignored_user_list",
+            sealed: [4]
+        )
         return golden.map { ($0.description, [$0.fact]) } + [
             ("suspension", [locks(.suspension)]), ("password", [password(5)]),
             ("earlierExpiry", [.accountKindSet(kind)]), ("address", [.emailSet(email)]),
             ("unsubscription", [.emailDigestSet(digest)]), ("deactivation", [deactivation]),
-            ("ban", [member("$b", "ban")]),
+            ("ban", [member("$b", "ban")]), ("ignoredUsers", [.accountDataSet(ignored)]),
             ("backup", [.backupPlanSet(BackupPlanSet(target: "/b", plan: plan))]),
         ]
     }
@@ -174,8 +186,6 @@ struct SnapshotFactsTests {
         }
         #expect(
             different == [
-                // A restore keeps events and spent codes only from log entries.
-                "ban", "eventAppended", "codesSpent",
                 // A row does not show an erasure, which the destroyed user key does.
                 "accountDeactivated",
                 // Both forms raise the password version, but the row's form does so twice.

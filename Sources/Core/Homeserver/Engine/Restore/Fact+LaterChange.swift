@@ -14,11 +14,13 @@ extension Fact {
             case .delayedEvent(let user, _): return (.delayedEvent, ByteString(user))
             case .device, .locks, .kind, .cliLogins, .openIDTokens, .refresh, .spentCodes,
                 .loginToken, .email, .emailDigest,
-                .pusher:
+                .pusher, .blocks:
                 return nil
             }
         case .undoAccount(let fact): return (.account, ByteString(fact.userID))
         case .undoRoom(let fact): return (.room, ByteString(fact.roomID))
+        case .keepUnlisting(let fact):
+            return fact.isPublic ? nil : (.roomState, ByteString(fact.roomID))
         case .narrowRole(let fact):
             return fact.row.role == nil ? nil : (.role, ByteString(fact.userID))
         case .narrowGroups(.member(_, let user, _)): return (.group, ByteString(user))
@@ -58,7 +60,7 @@ extension Fact {
         case .media(.keepPurge(let fact)): return (.purge, ByteString(fact.userID))
         case .media(.keepDeferredPurge): return (.purge, nil)
         case .undo, .keepAuditLog, .keepKeys, .keepFinalization, .followRoom, .stopBackups, .outbox,
-            .keepHeldLocks, .revokeJoinToken:
+            .keepHeldLocks, .revokeJoinToken, .keepForgetting:
             return nil
         }
     }

@@ -7,12 +7,21 @@ extension LaterChange.Kind {
         case .message: "A new message."
         case .upload: "A new file."
         case .membership: "A join, an invitation, a knock or a new profile in a room."
-        case .leave: "A user's own departure from a room, also after a deactivation."
+        case .leave:
+            """
+            A user's own departure or a declined invitation, which is kept unless the user has \
+            joined the room or its replacement again. The departures after a deactivation are \
+            undone, unless the account was reactivated and neither change is discarded. So are \
+            those from an erased room that `--restore-keys-as-of` restores.
+            """
         case .roomState:
             """
-            Other room state, including power levels and join rules. A room name, an avatar or \
-            another shared setting whose sender is erased gets its next value, which is usually \
-            the server's copy.
+            A change of a room's state or its removal from the directory. Join rules, history \
+            visibility, guest access, encryption and power levels get the stricter of the restored \
+            and the latest value, and an archived room stays archived. If the restore undoes a room \
+            upgrade, the changes in the new room also apply to the old room. Other state is undone, \
+            but a room name, an avatar or another shared setting whose sender is erased gets its \
+            next value, which is usually the server's copy.
             """
         case .erasure:
             """
@@ -29,9 +38,9 @@ extension LaterChange.Kind {
         case .reactivation:
             """
             A reactivation, which is kept only if the deactivation also followed the restore \
-            point. The account has no credentials or email address, but is in its earlier rooms \
-            again. Discard the reactivation to restore the earlier password and second factors, \
-            and to undo all later changes of them.
+            point. The account has no credentials or email address, and has left its earlier \
+            rooms. Discard the reactivation to restore the rooms, the password and second factors, \
+            and to undo all later changes of these credentials.
             """
         case .lock: "The start or end of a lock or a suspension."
         case .credentials:
@@ -95,8 +104,8 @@ extension LaterChangeSummary.Outcome {
         case .discarded:
             """
             The change is undone because of `--discard`, and so are the sign-outs that it caused. \
-            A change of locks, a role, the IP rules or an integration stores the whole new state, \
-            so a later change by another actor can still include the discarded one.
+            A change of locks, power levels, a role, the IP rules or an integration stores the whole \
+            new state, so a later change by another actor can still include the discarded one.
             """
         }
     }

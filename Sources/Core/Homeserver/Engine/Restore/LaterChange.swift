@@ -3,9 +3,10 @@ package import Primitives
 /// A change that was made after the restore point.
 ///
 /// A restore finds these changes in the log entries of the backup, and holds all keys, memberships
-/// and later redactions in memory. If entries are missing, it prints a warning. Their changes are
-/// then not reported and cannot be discarded. Their bans, removals, redactions and quarantines are
-/// undone, and a role that they removed and assigned again is kept.
+/// and later redactions in memory. If entries are missing, it prints a warning, and takes their
+/// restrictions from a later Raft snapshot. Except for room events, their changes are not reported
+/// and cannot be discarded. Their quarantines are undone, their deactivations also remove the users
+/// from their rooms, and a role that they removed and assigned again is kept.
 ///
 /// After backups have resumed, a further restore also finds the changes that the first one kept.
 /// Except for room events, those have no actor, and a deactivation appears as `lock` and
@@ -28,11 +29,12 @@ package struct LaterChange: Hashable, Sendable {
         /// What a restore does by default with a change to something that it restores.
         package var outcome: LaterChangeSummary.Outcome {
             switch self {
-            case .account, .room, .message, .upload, .membership, .leave, .roomState: .undone
+            case .account, .room, .message, .upload, .membership: .undone
             case .deactivation: .locked
-            case .email, .role, .group, .ipRules, .policy, .integration, .hold: .narrowed
+            case .roomState, .email, .role, .group, .ipRules, .policy, .integration, .hold:
+                .narrowed
             case .erasure, .purge, .reactivation, .lock, .credentials, .signOut, .pusher,
-                .delayedEvent, .ban, .unban, .removal, .redaction, .quarantine, .release:
+                .delayedEvent, .leave, .ban, .unban, .removal, .redaction, .quarantine, .release:
                 .kept
             }
         }

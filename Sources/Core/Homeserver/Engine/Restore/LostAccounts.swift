@@ -62,7 +62,9 @@ struct LostAccounts {
 
     private mutating func record(_ event: StoredEvent) {
         guard let member = event.member else {
-            if event.redacts == nil { keyIDs[event.sender] = event.senderKeyID }
+            // A restore keeps redactions and rules even if it discards the sender's account.
+            let isKept = event.redacts != nil || RoomRule(event) != nil
+            if !isKept { keyIDs[event.sender] = event.senderKeyID }
             return
         }
         let membership = membershipValue(event)
@@ -76,5 +78,14 @@ struct LostAccounts {
 
     mutating func record(_ user: UserID?) {
         if let user { keyIDs[user] = keyIDs[user] ?? 0 }
+    }
+}
+
+extension AccountRow {
+    /// Whether the row is as `LostAccounts.replacement` creates it: deactivated, never used, and with
+    /// a time as its password version.
+    package var replacesLostAccount: Bool {
+        isDeactivated && restrictions.permanent.isEmpty && networks.isEmpty && !isAdministrator
+            && kind == .other && passwordVersion >= createdAt.milliseconds
     }
 }

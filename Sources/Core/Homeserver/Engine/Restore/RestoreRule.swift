@@ -1,4 +1,5 @@
 package import MatrixModel
+package import Primitives
 
 /// What a point-in-time restore does with a fact. Every fact declares one rule.
 ///
@@ -46,12 +47,17 @@ package enum RestoreRule: Sendable {
     case keepHold(LegalHoldSet)
     /// A later legal hold that a grace period replaced is not placed again.
     case dropLaterHold(HoldGraceSet)
-    /// A later ban, removal or redaction in a restored room is appended again, as is the event that
-    /// replaced an erased user's shared state. Any other later event is discarded. `RestoredRooms`
-    /// implements this rule and the next one.
+    /// A later ban, removal, departure or redaction in a restored room is appended again, as is the
+    /// event that replaced an erased user's shared state. Each `RoomRule` gets the stricter of its
+    /// restored and its latest value. Any other later event is discarded. `RestoredRooms` implements
+    /// this rule and the next three.
     case keepModeration(EventAppended)
     /// A later fact is discarded. The restore writes a new one for each member event that it keeps.
     case followRoom(MembershipChanged)
+    /// A room is in the directory only if it is also listed in the latest state.
+    case keepUnlisting(RoomPublished)
+    /// A room that a former member has forgotten in the latest state stays forgotten.
+    case keepForgetting(RoomForgotten)
     /// A later quarantine is applied again, unless the file was also released.
     case keepQuarantine(MediaQuarantined)
     /// Every backup target is stopped until an administrator starts it again.
@@ -78,6 +84,8 @@ package enum RestoreRule: Sendable {
         /// The refresh generation of the token with this MAC, in hexadecimal.
         case refresh(String)
         case spentCodes(UserID)
+        /// The account data of this type, which blocks other users.
+        case blocks(UserID, ByteString)
         /// The login token with this MAC, in hexadecimal.
         case loginToken(String)
         case pusher(UserID, PusherID)
@@ -90,7 +98,7 @@ package enum RestoreRule: Sendable {
             case .password(let user), .device(let user, _), .sessions(let user),
                 .factors(let user), .locks(let user), .kind(let user), .cliLogins(let user),
                 .openIDTokens(let user), .spentCodes(let user), .email(let user),
-                .emailDigest(let user):
+                .emailDigest(let user), .blocks(let user, _):
                 user
             case .refresh, .loginToken, .pusher, .delayedEvent: nil
             }

@@ -49,7 +49,8 @@ package struct RestoredChanges {
     private var integrations = RestoredIntegrations()
     private var backupTargets: Set<ByteString> = []
     private var joinTokens: [ByteString: JoinToken] = [:]
-    /// The discarded facts of the control partition, which a later Raft snapshot must not repeat.
+    /// The discarded facts of the control partition and of the room directory, which a later Raft
+    /// snapshot must not repeat.
     private var discardedControlFacts: Set<Fact> = []
     /// The deletions that did not happen, because a later Raft snapshot contains their rows.
     private var excludedDeletions: Set<Fact> = []
@@ -60,7 +61,7 @@ package struct RestoredChanges {
     /// The files that were quarantined after the restore point and not released again.
     private var laterQuarantines: [PartitionID: Set<ByteString>] = [:]
 
-    /// The keys that decrypt later audit entries.
+    /// The keys that decrypt later audit entries and the guest access of rooms.
     private var keys: [UInt64: SecretKey] = [:]
     private var generations: Set<UInt64> = []
     private var destroyedKeys: Set<UInt64> = []
@@ -125,7 +126,10 @@ package struct RestoredChanges {
         case .keepModeration(let appended):
             if needsEvents { rooms.recordRestored(appended.event, in: appended.roomID) }
         case .followRoom(let message):
-            if needsEvents { rooms.recordDelivery(of: message.eventID) }
+            if needsEvents { rooms.recordRestored(message) }
+        case .keepForgetting(let change):
+            if needsEvents { rooms.recordRestored(change) }
+        case .keepUnlisting(let change): rooms.recordRestored(change)
         case .keepFinalization(let change): require(change.level)
         case .narrowGroups(let change): groups.recordRestored(change)
         case .narrowRole(let change): roles.recordRestored(change)
@@ -156,12 +160,17 @@ package struct RestoredChanges {
         _ value: ArraySlice<UInt8>,
         of partition: PartitionID
     ) throws {
-        // Only the events of log entries are kept, so `keep` would ignore these rows.
-        guard !SnapshotFacts.isAboutEvents(table) else { return }
+        guard needsEvents || !SnapshotFacts.isAboutEvents(table) else { return }
         if table == .media, let id = key.last() {
             return recordLater(try MediaRow(Array(value)), of: id, in: partition)
         }
         let facts = try laterRows.facts(rowOf: table, key, value, of: partition)
+        if case .eventAppended(let fact)? = facts.first {
+            if let room = laterRows.room(createdWithTimelineRow: key, of: partition) {
+                rooms.recordUpgrade(by: fact, to: room)
+            }
+            return recordLater(fact, at: fact.event.receivedAt, isNew: false)
+        }
         for fact in sessions[partition, default: .init()].changes(inLaterRow: facts) {
             if !discardedControlFacts.contains(fact) { keep(fact, of: partition) }
             if case .approvalSet(let change) = fact {
@@ -212,7 +221,7 @@ package struct RestoredChanges {
         sessions[partition, default: .init()].auditedAccount = audit.account
         var effects: [(fact: Fact, change: LaterChange)] = []
         var isCommand = false
-        rooms.recordUpgrade(in: facts)
+        rooms.recordEntry(facts, at: clock, revivedKeys: revivedKeys)
         for fact in facts {
             if case .commandCompleted = fact {
                 isCommand = true
@@ -227,16 +236,15 @@ package struct RestoredChanges {
         }
         // The entries that an earlier restore appended contain many unrelated changes.
         for group in isCommand ? [effects] : effects.map({ [$0] }) where !group.isEmpty {
-            recordLater(group, of: partition, isNew: isNew)
+            recordLater(group, at: clock, of: partition, isNew: isNew)
         }
     }
 
     private mutating func recordLater(_ event: EventAppended, at time: WallTime, isNew: Bool) {
         guard let change = rooms.change(of: event, at: time) else { return }
-        if !isDiscarded(change) {
-            rooms.recordLater(event, as: change.kind, destroyedKeys: destroyedKeys)
-        }
-        if change.kind.outcome == .kept {
+        rooms.recordSuccessor(event, destroyedKeys: destroyedKeys)
+        if !isDiscarded(change) { rooms.recordLater(event, as: change.kind) }
+        if change.kind.outcome == .kept || RoomRule(event.event) != nil {
             moderation[event.event.eventID] = moderation[event.event.eventID] ?? change
         } else if isNew {
             counted.record(change, .undone)
@@ -246,6 +254,7 @@ package struct RestoredChanges {
     /// Keeps or discards the effects of one command, and counts them as one change.
     private mutating func recordLater(
         _ effects: [(fact: Fact, change: LaterChange)],
+        at clock: HybridTimestamp,
         of partition: PartitionID,
         isNew: Bool
     ) {
@@ -254,8 +263,13 @@ package struct RestoredChanges {
         guard let main = effects.first(where: { $0.change.kind == kind }) else { return }
         let isChosen = isDiscarded(main.change)
         let result = isChosen ? .discarded : outcome(of: main.change, main.fact, in: partition)
-        if isChosen, partition == .control {
+        if isChosen, partition == .control || kind == .roomState {
             discardedControlFacts.formUnion(effects.map { $0.fact })
+        }
+        if case .accountDeactivated(let fact) = main.fact, result != .undone {
+            rooms.departures.recordDeactivation(of: fact.userID, at: clock, isDiscarded: isChosen)
+        } else if case .accountReactivated(let fact) = main.fact, !isChosen {
+            rooms.departures.recordReactivation(of: fact.userID, at: clock)
         }
         // Credentials that another kind of change has revoked stay revoked. A reactivation only
         // records that the deactivation has deleted them.
@@ -338,6 +352,9 @@ package struct RestoredChanges {
         case .dropLaterHold(let grace):
             if grace.endsAt != nil { laterHolds[partition]?[grace.roomID] = nil }
         case .sessions(let rule): sessions[partition]?.recordLater(rule, drawnBy: draw)
+        case .keepUnlisting(let change): rooms.recordLater(change)
+        case .keepForgetting(let change): rooms.recordLater(change)
+        case .followRoom(let change): rooms.recordLater(change)
         case .keepQuarantine(let change):
             if change.isQuarantined {
                 laterQuarantines[partition, default: []].insert(ByteString(change.mediaID))
@@ -345,7 +362,7 @@ package struct RestoredChanges {
                 laterQuarantines[partition]?.remove(ByteString(change.mediaID))
             }
         case .undo, .keepAuditLog, .keepKeys, .undoRoom, .stopBackups,
-            .revokeJoinToken, .keepModeration, .followRoom, .media, .outbox:
+            .revokeJoinToken, .keepModeration, .media, .outbox:
             break
         }
     }
@@ -398,14 +415,16 @@ package struct RestoredChanges {
     /// The later changes and their outcomes.
     package var summary: LaterChangeSummary {
         var summary = counted
-        let (erased, kept) = (erasedAccounts(in: sessions.values), rooms.keptEventIDs)
+        let erased = erasedAccounts(in: sessions.values)
+        let kept = rooms.keptEventIDs(keys: keys, destroyedKeys: destroyedKeys)
         for (change, outcome) in deactivations {
             let isErased = erased[UserID(trusted: change.subject?.raw ?? "")] != nil
             summary.record(change, isErased ? .kept : outcome)
         }
         for (id, change) in moderation {
             let isDiscarded = discards.contains { $0.matches(change) }
-            summary.record(change, isDiscarded ? .discarded : kept.contains(id) ? .kept : .undone)
+            let outcome = kept.contains(id) ? change.kind.outcome : .undone
+            summary.record(change, isDiscarded ? .discarded : outcome)
         }
         return summary
     }
@@ -447,6 +466,7 @@ package struct RestoredChanges {
             in: map,
             homes: homes,
             of: server,
+            keys: keys,
             destroyedKeys: destroyedKeys,
             with: append
         )

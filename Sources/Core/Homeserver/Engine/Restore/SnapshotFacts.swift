@@ -39,6 +39,10 @@ struct SnapshotFacts {
                 creator: row.creator
             )
             return [.roomCreated(created)]
+        case .roomHead:
+            guard let number = key.u64(), let id = rooms[partition]?[number] else { return [] }
+            let isPublic = try RoomHeadRow(Array(value)).isPublic
+            return [.roomPublished(RoomPublished(roomID: id, isPublic: isPublic))]
         // State events never expire, so these rows show the room's state.
         case .timeline:
             guard let number = key.u64(), let id = rooms[partition]?[number] else { return [] }
@@ -48,8 +52,21 @@ struct SnapshotFacts {
             let fact =
                 try Self.fact(ofUserRow: table, &key, value)
                 ?? Self.fact(ofOtherRow: table, &key, value)
+            if case .membershipChanged(let change)? = fact,
+                try MembershipRow(Array(value)).isForgotten
+            {
+                let forgotten = RoomForgotten(userID: change.userID, roomID: change.roomID)
+                return [.membershipChanged(change), .roomForgotten(forgotten)]
+            }
             return fact.map { [$0] } ?? []
         }
+    }
+
+    /// Returns the room that was created in the same log entry as the event of a timeline row.
+    func room(createdWithTimelineRow key: KeyParser, of partition: PartitionID) -> RoomID? {
+        var key = key
+        guard key.u64() != nil, let position = key.u64() else { return nil }
+        return rooms[partition]?[StreamPosition(StreamPosition(position).index, 0).raw]
     }
 
     /// Returns the fact of a row that is stored with an account.
@@ -73,6 +90,18 @@ struct SnapshotFacts {
             guard let user = key.last(as: UserID.self) else { return nil }
             let row = try EmailDigestRow(Array(value))
             return .emailDigestSet(EmailDigestSet(userID: user, row: row))
+        case .spentCodes:
+            guard let user = key.last(as: UserID.self) else { return nil }
+            let row = try ExpiringNamesRow(Array(value))
+            return .codesSpent(CodesSpent(userID: user, codes: row.names))
+        case .accountData:
+            guard let user = key.text(as: UserID.self), key.text(as: ByteString.self) == "",
+                let type = key.last(as: ByteString.self), AccountDataSet.blockTypes.contains(type)
+            else { return nil }
+            let sealed = try EncryptedRow(Array(value)).ciphertext
+            return .accountDataSet(
+                AccountDataSet(userID: user, roomID: nil, type: type, sealed: sealed)
+            )
         case .cliLogins:
             guard let user = key.last(as: UserID.self) else { return nil }
             let row = try ExpiringNamesRow(Array(value))

@@ -15,7 +15,8 @@ package struct UntrustedChanges: Sendable {
     /// The kinds that are only listed, because their facts can need keys that the restore lacks
     /// or, in the case of policies, contain unvalidated values.
     private static let manualKinds: [LaterChange.Kind] = [
-        .email, .policy, .group, .integration, .hold, .ban, .removal, .redaction,
+        .email, .policy, .group, .integration, .hold, .ban, .removal, .redaction, .leave,
+        .roomState,
     ]
     /// The maximum number of subjects of each kind, and of confirmed facts.
     private static let countMax = 100_000
@@ -72,6 +73,9 @@ package struct UntrustedChanges: Sendable {
             (subject?.raw.utf8.count ?? 0) <= subjectBytesMax
         else { return nil }
         if case .accountLocked(let lock) = fact, lock.locks == lock.locks.permanent { return nil }
+        if case .eventAppended(let state) = fact, kind == .roomState, RoomRule(state.event) == nil {
+            return nil
+        }
         return (kind, subject)
     }
 

@@ -2,7 +2,7 @@ import MatrixModel
 import Projections
 
 extension RoomPublished {
-    package var restoreRule: RestoreRule { .undo }
+    package var restoreRule: RestoreRule { .keepUnlisting(self) }
 
     package func apply(
         into rows: inout Projector,

@@ -1,5 +1,5 @@
 extension RoomForgotten {
-    package var restoreRule: RestoreRule { .undo }
+    package var restoreRule: RestoreRule { .keepForgetting(self) }
 
     package func apply(
         into rows: inout Projector,

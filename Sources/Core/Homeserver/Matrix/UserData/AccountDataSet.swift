@@ -2,7 +2,12 @@ import Primitives
 import Projections
 
 extension AccountDataSet {
-    package var restoreRule: RestoreRule { .undo }
+    /// The types with which a user blocks the messages and invitations of other users.
+    static let blockTypes: Set<ByteString> = ["m.ignored_user_list", "m.invite_permission_config"]
+
+    package var restoreRule: RestoreRule {
+        roomID == nil && Self.blockTypes.contains(type) ? .keepLatest(.blocks(userID, type)) : .undo
+    }
 
     package func apply(
         into rows: inout Projector,
@@ -23,7 +28,5 @@ extension AccountDataSet {
         rows.notify(.user(userID: userID, affectsNotifications ? .pushSettings : .accountData))
     }
 
-    private static let notificationTypes: Set<ByteString> = [
-        "m.push_rules", "m.ignored_user_list", "m.invite_permission_config",
-    ]
+    private static let notificationTypes: Set<ByteString> = blockTypes.union(["m.push_rules"])
 }
