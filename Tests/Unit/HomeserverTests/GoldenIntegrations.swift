@@ -39,6 +39,7 @@ enum GoldenIntegrations {
             action: .createBridgedAccount(CreateBridgedAccount(userID: "@n:t")),
             hex: "aa01" + "04406e3a74"
         ),
+        GoldenCommand(action: .adoptLostAccount(.init(userID: "@n:t")), hex: "a701" + "04406e3a74"),
         GoldenCommand(
             action: .addAppServiceDevice(
                 AddAppServiceDevice(

@@ -61,6 +61,45 @@ struct AppServiceAuthenticationTests {
         #expect(throws: MatrixError.self) { try AppServiceRegistration(file: file(users: "(")) }
     }
 
+    @Test("A service gets the replacement of its own lost account, but never of a user's")
+    func lostAccounts() async throws {
+        try await withBridge { server, _, bridge in
+            let observer = try await addObserver(to: server)
+            func id(_ name: String) -> UserID { UserID(trusted: "@\(name):\(TestServer.name)") }
+            func register(_ name: String, by service: TestUser) async throws -> Bool {
+                let body = #"{\#(Self.type),"username":"\#(name)","inhibit_login":true}"#
+                return try await service.ask("POST", "/register", body).status == 200
+            }
+            func act(as name: String, by service: TestUser) async throws -> Bool {
+                try await service.ask("GET", "/account/whoami?user_id=\(id(name))").status == 200
+            }
+            let gateway = server.gateway
+            for user in ["irc_a", "irc_b", "anna"].map(id) {
+                let repair = Reconcile(recovery: 1, .retire(user, keyID: 0))
+                _ = try await gateway.perform(
+                    .reconcile(repair),
+                    in: gateway.node.partition(of: user)
+                )
+            }
+            for name in ["anna", "irc_a"] {
+                #expect(try await register(name, by: observer) == false)
+                #expect(try await act(as: name, by: observer) == false)
+            }
+            #expect(try await register("irc_a", by: bridge))
+            #expect(try await act(as: "irc_b", by: bridge))
+            #expect(try await gateway.account(id("irc_a"))?.isBridged == true)
+
+            // An account that was deactivated on purpose stays deactivated.
+            let deactivation = DeactivateAccount(userID: id("irc_a"), erase: false)
+            _ = try await gateway.perform(
+                .deactivateAccount(deactivation),
+                in: gateway.node.partition(of: id("irc_a"))
+            )
+            #expect(try await register("irc_a", by: bridge) == false)
+            #expect(try await act(as: "irc_a", by: bridge) == false)
+        }
+    }
+
     @Test("A service acts only as its sender and as registered users of its namespace")
     func identities() async throws {
         try await withBridge { server, _, bridge in

@@ -18,7 +18,9 @@ extension AccountCall {
         let user = try gateway.bridgedUserID(body.text("user") ?? body.requiredText("username"))
         try checkNamespace(of: service, contains: user)
         let device = try body.flag("inhibit_login") == true ? nil : try body.newDevice()
-        try await gateway.createBridgedAccount(user, for: service.id)
+        if try await !gateway.adoptLostAccount(user, for: service) {
+            try await gateway.createBridgedAccount(user, for: service.id)
+        }
         var reply: JSONValue = [
             "user_id": .string(user.raw), "home_server": .string(settings.serverName),
         ]
@@ -37,6 +39,7 @@ extension AccountCall {
         }
         let user = try await gateway.spelling(of: name)
         try checkNamespace(of: service, contains: user)
+        _ = try await gateway.adoptLostAccount(user, for: service)
         let token = try await logIn(device, of: user, for: service)
         return Reply([
             "user_id": .string(user.raw), "device_id": .string(device.id.raw),

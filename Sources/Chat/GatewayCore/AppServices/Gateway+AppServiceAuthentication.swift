@@ -161,6 +161,12 @@ extension Gateway {
         if tokenFreshness.isFresh(partition), let local = try? session(in: reading.localView()) {
             return local
         }
+        let view = try await reading.latest([user])
+        guard try view.account(user)?.replacesLostAccount == true else {
+            return try session(in: view)
+        }
+        // A bridge remembers which users it has registered, so it does not register them again.
+        _ = try await adoptLostAccount(user, for: service)
         return try session(in: await reading.latest([user]))
     }
 }

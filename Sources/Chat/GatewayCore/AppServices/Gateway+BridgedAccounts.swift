@@ -41,6 +41,27 @@ extension Gateway {
         _ = try await perform(.createBridgedAccount(creation), in: placeServiceAccount(user))
     }
 
+    /// Gives a service the account that replaces one of its lost accounts, and returns whether it did.
+    ///
+    /// No ordinary account can have the name of the first sender or a name in an exclusive namespace,
+    /// so the lost account was the service's. Any other name can have been a user's.
+    package func adoptLostAccount(_ user: UserID, for service: Integration) async throws -> Bool {
+        let isOwn =
+            user == service.row.account || service.appService?.users.isExclusive(user) == true
+        guard isOwn, try await account(user)?.replacesLostAccount == true else {
+            return false
+        }
+        do throws(MatrixError) {
+            let adoption = AdoptLostAccount(userID: user)
+            _ = try await perform(.adoptLostAccount(adoption), in: node.partition(of: user))
+        } catch {
+            // A concurrent request has adopted the account.
+            guard error.code == .userInUse else { throw error }
+            return false
+        }
+        return true
+    }
+
     /// Like `ReadView.spelling(of:)`, after a read barrier.
     package func spelling(of name: UserID) async throws(MatrixError) -> UserID {
         do { return try await reading.latest([name]).spelling(of: name) } catch {

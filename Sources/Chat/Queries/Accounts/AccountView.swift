@@ -39,6 +39,8 @@ package struct AccountView: Sendable {
     package var isIntegration: Bool { row.locks.contains(.integration) }
     /// Whether an application service created this account. No person can log in to it.
     package var isBridged: Bool { row.isBridged }
+    /// Whether a recovery created this deactivated account to reserve the name of a lost one.
+    package var replacesLostAccount: Bool { row.replacesLostAccount }
 
     /// Whether the recovery of the account's region is about to revoke the account's credentials.
     package var awaitsSignOut: Bool {
