@@ -65,7 +65,9 @@ extension EgressPolicy {
 
     /// The proxy variables for a child process, as `NAME=value`. They come from the node's
     /// configuration or, in a program without one, from the environment.
-    package static var childEnvironment: [String] {
+    ///
+    /// - Parameter hosts: Further hosts that the process contacts without the proxy.
+    package static func childEnvironment(bypassing hosts: [String]) -> [String] {
         let policy = ofNode.withLock { $0 } ?? environment
         guard let proxy = policy.proxy else { return [] }
         let user = proxy.credentials.map { credentials in
@@ -73,7 +75,7 @@ extension EgressPolicy {
                 .map { PercentEncoding.encode(String($0)) }.joined(separator: ":") + "@"
         }
         let url = "http://\(user ?? "")\(HostAndPort.bracketed(proxy.host)):\(proxy.port)"
-        let direct = policy.directHosts.joined(separator: ",")
+        let direct = (policy.directHosts + hosts).joined(separator: ",")
         return ["http_proxy=\(url)", "https_proxy=\(url)", "no_proxy=\(direct)"]
     }
 

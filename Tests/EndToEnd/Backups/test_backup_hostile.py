@@ -198,7 +198,7 @@ def test_rclone_inherits_no_capabilities(context):
 
 @pytest.mark.timeout(120)
 def test_local_user_who_takes_the_port_of_rclone_receives_no_request(context):
-    configure_remote(context, type="memory")
+    configure_remote(context, type="webdav")
     # This rclone never listens, so the attacker always wins the race for the port.
     slow, arguments, pem = (context.scratch / name for name in ("rclone", "arguments", "attacker.pem"))
     slow.write_text(f'#!/bin/sh\necho "$@" > {arguments}\nexec sleep 60\n')

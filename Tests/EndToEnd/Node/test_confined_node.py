@@ -89,7 +89,7 @@ def test_backup_errors_name_their_cause_and_remedy(context, node):
         assert refused.returncode == 1 and f"ReadWritePaths={target}" in refused.stderr, refused
 
     settings = context.scratch / "rclone.conf"
-    settings.write_text("[away]\ntype = memory\n")
+    settings.write_text("[away]\ntype = webdav\n")
     os.environ["RCLONE_CONFIG"] = str(settings)
     refused = node.cli("backup", "start", "away:backup", *key, check=False)
     assert refused.returncode == 1 and "during startup" in refused.stderr and '"many"' in refused.stderr, refused

@@ -52,4 +52,48 @@ import Testing
     func refused(text: String) {
         #expect(throws: StorageError.self) { try RemoteSettings(section: text) }
     }
+
+    @Test(
+        "A remote that cannot keep the promises on erasure is readable, but refused as a new target",
+        arguments: [
+            ("type = box", "renews"), ("type = gcs\ntoken = t", "renews"),
+            ("type = drive", "keeps deleted"),
+            ("type = webdav\nvendor = nextcloud", "keeps deleted"),
+            ("type = http", "read-only"), ("type = future", "not known"),
+            ("type = crypt\nremote = target1:\n1.type = dropbox", "keeps deleted"),
+            ("type = alias\nremote = :drive:", "connection string"),
+            ("type = alias\nremote = target1,hard_delete=false:\n1.type = b2", "connection string"),
+        ]
+    )
+    func unsuitable(text: String, reason: String) throws {
+        let settings = try RemoteSettings(section: text)
+        let error = #expect(throws: StorageError.self) { try settings.checkSuitsNewTarget() }
+        #expect(error.map { "\($0)" }?.contains(reason) == true)
+    }
+
+    @Test("The settings for permanent deletion replace the user's own, also below a layer")
+    func forced() throws {
+        let text = "type = crypt\nremote = target1:\n1.type = b2\n1.hard_delete = false"
+        let settings = try RemoteSettings(section: text)
+        try settings.checkSuitsNewTarget()
+        var files: [Int32] = []
+        let variables = try settings.environment(files: &files).filter {
+            $0.contains("HARD_DELETE")
+        }
+        #expect(variables == ["RCLONE_CONFIG_TARGET1_HARD_DELETE=true"])
+    }
+
+    @Test(
+        "Only a remote without a key receives the variables of its own platform",
+        arguments: [
+            ("type = s3\nenv_auth = true", ["AWS"]), ("type = s3\nenv_auth = false", []),
+            ("type = azureblob\nuse_msi = true", ["AZURE", "IDENTITY"]),
+            ("type = google cloud storage", ["GCE", "GOOGLE"]),
+            ("type = gcs\nservice_account_credentials = key", []),
+        ] as [(String, [String])]
+    )
+    func identities(text: String, prefixes: [String]) throws {
+        let names = try RemoteSettings(section: text).identityVariables
+        #expect(Set(names.map { String($0.prefix { $0 != "_" }) }) == Set(prefixes))
+    }
 }

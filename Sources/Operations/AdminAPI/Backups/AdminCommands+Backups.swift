@@ -51,7 +51,19 @@ extension AdminCommands {
             )
         }
         guard !access.isEmpty else { return }
-        do { _ = try RemoteSettings(section: access) } catch {
+        do {
+            let settings = try RemoteSettings(section: access)
+            do { try settings.checkSuitsNewTarget() } catch {
+                // After a restore, only the target itself shows that it is not new.
+                let store = try node.view().reader(.control).mediaStore()
+                guard
+                    try store?.target == name
+                        || backupPlans().contains(where: { $0.target == name })
+                        || (try? source.open(name, access: access, fence: nil).storage
+                            .read(BackupTarget.identity)) != nil
+                else { throw error }
+            }
+        } catch {
             throw AdminFailure(code, "Cannot use the \(purpose): \(error)")
         }
     }

@@ -327,10 +327,11 @@ package final class Rclone: Sendable {
             "--multi-thread-streams", "0", "--local-no-preallocate",
         ]
         var variables = ["RCLONE_RC_PASS=\(password)"]
-        for name in ["PATH", "HOME", "SSH_AUTH_SOCK"] {
+        for name in ["PATH", "HOME", "SSH_AUTH_SOCK"] + settings.identityVariables {
             if let value = getenv(name) { variables.append("\(name)=\(String(cString: value))") }
         }
-        variables += EgressPolicy.childEnvironment
+        let direct = settings.identityVariables.isEmpty ? [] : WorkloadIdentity.metadataHosts
+        variables += EgressPolicy.childEnvironment(bypassing: direct)
         variables += ["GOMAXPROCS=4", "GOMEMLIMIT=\(ListingLimits.rcloneBytesMax / 2)"]
         var files: [Int32] = []
         defer { for file in files { close(file) } }

@@ -65,10 +65,11 @@ package struct RemoteSettings: Sendable {
     /// Whether the remote is this machine's file system.
     var isLocal: Bool { remotes[0]["type"] == "local" }
 
-    /// Returns whether the settings are the same, or use the same S3 access key.
+    /// Returns whether the settings are the same, or use the same S3 access key. The settings of a
+    /// workload identity contain no credentials.
     func sharesCredentials(with other: RemoteSettings) -> Bool {
         let keys = Set(remotes.compactMap { $0["access_key_id"] })
-        return remotes == other.remotes
+        return remotes == other.remotes && !usesOnlyIdentities
             || !keys.isDisjoint(with: other.remotes.compactMap { $0["access_key_id"] })
     }
 
@@ -110,7 +111,7 @@ package struct RemoteSettings: Sendable {
     }
 
     /// Replaces each location that a layer, such as `alias`, `crypt` or `union`, stores files in.
-    private static func mapLocations(
+    static func mapLocations(
         of remote: Remote,
         _ change: (String) throws -> String
     ) rethrows -> Remote {
@@ -157,12 +158,13 @@ package struct RemoteSettings: Sendable {
     /// Returns the environment variables that define the remotes.
     ///
     /// - Parameter files: Receives files in memory, which the caller must pass to rclone and close.
-    func environment(files: inout [Int32]) throws -> [String] {
+    package func environment(files: inout [Int32]) throws -> [String] {
         // Some other stores would create a second file with the same name.
         let overwrites = hasOnlyTypes("s3", "sftp", "webdav", "alias", "crypt")
         var variables = ["RCLONE_NO_CHECK_DEST=\(overwrites)", "RCLONE_S3_NO_CHECK_BUCKET=true"]
         for (index, remote) in remotes.enumerated() {
             let settings = remote.merging(defaults(for: remote)) { own, _ in own }
+                .merging(RemoteType(of: remote).forced) { _, forced in forced }
             for (key, value) in settings where !key.hasSuffix(Self.contentsSuffix) {
                 var value = value
                 if key.hasSuffix("_file"), let bytes = try Self.contents(of: key, in: remote) {
