@@ -87,8 +87,20 @@ serviceMonitor:
   labels: {}
   interval: 30s
 
-# Gives the nodes access to a backup target. `warbler backup start` then starts the backup.
+# The identity of the nodes, for access to cloud storage without a permanent key.
+serviceAccount:
+  # Whether the chart creates the service account.
+  create: false
+  # Default: the name of the StatefulSet if `create` is true, or else the namespace's default account.
+  name: ""
+  # For example {eks.amazonaws.com/role-arn: ARN}. This requires `create`.
+  annotations: {}
+
 backup:
+  # Required for a new server other than localhost: an rclone remote as NAME:PATH, /var/backups/warbler
+  # for `existingClaim`, or `none` to run without a backup. Pod 0 starts this backup if the server has
+  # none and was not restored.
+  target: ""
   # A Secret with the entry rclone.conf, which defines rclone remotes.
   rcloneSecret: ""
   # A PersistentVolumeClaim with the access mode ReadWriteMany, mounted at /var/backups/warbler.
@@ -134,3 +146,5 @@ nodeSelector: {}
 tolerations: []
 priorityClassName: ""
 podAnnotations: {}
+# For example {azure.workload.identity/use: "true"}.
+podLabels: {}

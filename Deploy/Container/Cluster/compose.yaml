@@ -1,5 +1,6 @@
-# Three Warbler nodes behind a load balancer. Write WARBLER_SERVER__NAME=example.org to the file .env in
-# this directory, and run `docker compose up -d`. See Specs/Install/Containers.md#install-with-compose.
+# Three Warbler nodes behind a load balancer. Write WARBLER_SERVER__NAME=example.org and WARBLER_BACKUP=TARGET
+# to the file .env in this directory, and run `docker compose up -d`.
+# See Specs/Install/Containers.md#install-with-compose.
 name: warbler-cluster
 
 x-container: &container

@@ -1,5 +1,5 @@
-# One Warbler node. Write WARBLER_SERVER__NAME=example.org to the file .env in this directory, and run
-# `docker compose up -d`. See Specs/Install/Containers.md#install-with-compose.
+# One Warbler node. Write WARBLER_SERVER__NAME=example.org and WARBLER_BACKUP=TARGET to the file .env in this
+# directory, and run `docker compose up -d`. See Specs/Install/Containers.md#install-with-compose.
 name: warbler
 
 services:

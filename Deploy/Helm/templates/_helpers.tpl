@@ -26,6 +26,18 @@ app.kubernetes.io/managed-by: {{ .Release.Service }}
 {{ .Values.existingSecret | default (print (include "warbler.name" .) "-keys") }}
 {{- end }}
 
+{{/* The service account of the nodes, or nothing for the default. */}}
+{{- define "warbler.serviceAccount" -}}
+{{- $account := .Values.serviceAccount | default dict -}}
+{{- $account.name | default (ternary (include "warbler.name" .) "" (eq (toString $account.create) "true")) -}}
+{{- end }}
+
+{{/* The target to which pod 0 starts the backup, or nothing. */}}
+{{- define "warbler.backupTarget" -}}
+{{- $target := .Values.backup.target | default "none" -}}
+{{- if ne $target "none" }}{{ $target }}{{ end -}}
+{{- end }}
+
 {{/* The domain in which each pod has a stable host name. */}}
 {{- define "warbler.peerDomain" -}}
 {{ include "warbler.name" . }}-peers.{{ .Release.Namespace }}.svc

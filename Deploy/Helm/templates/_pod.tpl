@@ -5,6 +5,9 @@ The pod template. It must not depend on `replicas`, because scaling would then r
 metadata:
   labels:
     {{- include "warbler.labels" . | nindent 4 }}
+    {{- with .Values.podLabels }}
+    {{- toYaml . | nindent 4 }}
+    {{- end }}
   annotations:
     checksum/settings: {{ include "warbler.settings" . | sha256sum | quote }}
     {{- with .Values.locations }}
@@ -14,6 +17,9 @@ metadata:
     {{- toYaml . | nindent 4 }}
     {{- end }}
 spec:
+  {{- with include "warbler.serviceAccount" . }}
+  serviceAccountName: {{ quote . }}
+  {{- end }}
   automountServiceAccountToken: false
   # Service links are environment variables that would begin with WARBLER_, like settings.
   enableServiceLinks: false
@@ -62,8 +68,20 @@ spec:
   {{- end }}
   containers:
     - name: warbler
+      {{- $target := include "warbler.backupTarget" . }}
+      {{- if $target }}
+      command:
+        - sh
+        - -c
+        - |
+          case $POD_NAME in *-0) warbler-first-backup "$0" /var/lib/warbler/warbler-recovery.txt & ;; esac
+          exec warblerd "$@"
+        - {{ quote $target }}
+      {{- end }}
       {{- if .Values.locations }}
       args: [--config, /etc/warbler/$(POD_NAME).yaml]
+      {{- else if $target }}
+      args: [--config, /etc/warbler/warbler.yaml]
       {{- end }}
       ports:
         - {name: client, containerPort: 8008}

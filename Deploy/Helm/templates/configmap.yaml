@@ -3,6 +3,12 @@
 {{- if and .Values.locations (lt (len .Values.locations) (int .Values.replicas)) }}
 {{- fail (printf "locations must have an entry for each of the %d replicas." (int .Values.replicas)) }}
 {{- end }}
+{{- $target := include "warbler.backupTarget" . }}
+{{- if and (hasPrefix "/" $target) (not .Values.backup.existingClaim) (not .Values.extraVolumeMounts) }}
+{{- fail "A directory in backup.target requires backup.existingClaim, which is mounted at /var/backups/warbler." }}
+{{- else if and $target (not (hasPrefix "/" $target)) (not .Values.backup.rcloneSecret) (not .Values.extraEnv) }}
+{{- fail "An rclone remote in backup.target requires backup.rcloneSecret." }}
+{{- end }}
 {{- $seeds := list }}
 {{- range until (int .Values.replicas) }}
 {{- $seeds = append $seeds (printf "%s-%d.%s" $name . (include "warbler.peerDomain" $)) }}

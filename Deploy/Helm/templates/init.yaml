@@ -6,6 +6,18 @@ one. Without a connection to Kubernetes that is unknown, and the administrator r
 {{- $name := include "warbler.name" . }}
 {{- $isConnected := lookup "v1" "PersistentVolumeClaim" .Release.Namespace "" }}
 {{- if and .Release.IsInstall $isConnected (not .Values.restore.recoverySecret) (not (lookup "v1" "ConfigMap" .Release.Namespace $name)) }}
+{{- if and (not .Values.backup.target) (ne .Values.serverName "localhost") }}
+{{- fail "A new server needs a backup. Set backup.target to an rclone remote (NAME:PATH) or to /var/backups/warbler. To run without a backup, set it to none." }}
+{{- end }}
+{{- /* The hook has neither the configuration nor its files, so it omits the settings that it does not use. */}}
+{{- $env := list }}
+{{- $partitions := dig "partitions" "count" "" .Values.config }}
+{{- range .Values.extraEnv }}
+{{- if eq .name "WARBLER_PARTITIONS__COUNT" }}{{ $partitions = "" }}{{ end }}
+{{- if or (not (regexMatch "^WARBLER_.*__" .name)) (regexMatch "^WARBLER_(PARTITIONS|TESTING)__" .name) }}
+{{- $env = append $env . }}
+{{- end }}
+{{- end }}
 {{- if not (lookup "v1" "PersistentVolumeClaim" .Release.Namespace (printf "data-%s-0" $name)) }}
 apiVersion: v1
 kind: PersistentVolumeClaim
@@ -52,10 +64,14 @@ spec:
             - --init
             - --set=data.directory=/var/lib/warbler/data
             - {{ printf "--set=server.name=%s" .Values.serverName | quote }}
-            {{- with dig "partitions" "count" "" .Values.config }}
+            {{- with $partitions }}
             - --set=partitions.count={{ int . }}
             {{- end }}
           {{- include "warbler.image" . | nindent 10 }}
+          {{- with $env }}
+          env:
+            {{- toYaml . | nindent 12 }}
+          {{- end }}
           volumeMounts:
             - {name: data, mountPath: /var/lib/warbler}
       volumes:

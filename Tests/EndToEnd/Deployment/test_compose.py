@@ -102,14 +102,18 @@ def _check_forwarded_address(project, service):
     assert "198.51.100.1" not in audit_log
 
 
-def _back_up(context, project, service, host):
-    """Backs up to a WebDAV server at the address `host`, and returns the text of the recovery file."""
+def _serve_webdav(context):
     target = context.scratch / "target"
     target.mkdir()
     command = [program("rclone"), "serve", "webdav", "--config=", "--addr=0.0.0.0:8080", target]
     server = context.cleanup.enter_context(subprocess.Popen(command, stderr=subprocess.DEVNULL))
     context.cleanup.callback(server.kill)
     eventually(lambda: is_listening(8080), "the WebDAV server listens")
+
+
+def _back_up(context, project, service, host):
+    """Backs up to a WebDAV server at the address `host`, and returns the text of the recovery file."""
+    _serve_webdav(context)
     project.exec(service, "rclone", "config", "create", "offsite", "webdav", f"url=http://{host}:8080")
     recovery = ("--recovery-file", "/tmp/recovery.txt")
     project.exec(service, "warbler", "backup", "start", "offsite:warbler", *recovery)
@@ -134,6 +138,35 @@ def _move_file_to_store(project, client, data):
             f"{node} has evicted the file", 120, until=lambda text: int(text.split()[0]) < len(data), interval=1,
         )  # fmt: skip
     return place
+
+
+def test_new_server_needs_a_backup_target_and_is_unhealthy_until_the_backup_has_started(context, single):
+    settings, name = single.directory / ".env", "WARBLER_SERVER__NAME=example.org\n"
+    settings.write_text(name)
+    for _ in range(2):
+        refused = single("run", "--rm", "-T", "warbler", check=False)
+        assert refused.returncode == 78 and "WARBLER_BACKUP=none" in refused.stderr, refused
+
+    settings.write_text(name + "WARBLER_BACKUP=offsite:warbler\n")
+    single("up", "-d")
+    eventually(
+        lambda: "The server has no backup" in single.podman("logs", single.container("warbler")).stderr,
+        "the log reports the missing remote", 60, interval=1,
+    )  # fmt: skip
+    assert not single.is_healthy("warbler")
+    _serve_webdav(context)
+    remote = ("offsite", "webdav", "url=http://172.30.91.1:8080")
+    single.exec("warbler", "rclone", f"--config={SECRETS}/rclone.conf", "config", "create", *remote)
+    _up(single, "warbler")
+    assert "offsite:warbler" in single.exec("warbler", "cat", f"{SECRETS}/warbler-recovery.txt").stdout
+    single.exec("warbler", "rm", f"{SECRETS}/warbler-recovery.txt", f"{SECRETS}/rclone.conf")
+
+    # An existing server starts with the variable and without it.
+    for text in (settings.read_text(), name):
+        single("down")
+        settings.write_text(text)
+        _up(single, "warbler")
+        assert "offsite:warbler" in single.exec("warbler", "warbler", "backup", "status", check=False).stdout
 
 
 def test_one_node_needs_only_a_server_name_and_survives_down_and_a_restore(context, single):

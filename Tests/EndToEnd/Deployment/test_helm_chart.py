@@ -41,7 +41,9 @@ _EVERYTHING = {
     "ingress": {"enabled": True, "className": "proxy", "tlsSecret": "tls", "annotations": {"team": "chat"}},
     "networkPolicy": {"clientsFrom": [_PROXY], "metricsFrom": [_PROXY]},
     "serviceMonitor": {"enabled": True, "labels": {"team": "chat"}},
-    "backup": {"rcloneSecret": "rclone", "existingClaim": "backup"},
+    "serviceAccount": {"create": True, "annotations": {"eks.amazonaws.com/role-arn": "role"}},
+    "podLabels": {"azure.workload.identity/use": "true"},
+    "backup": {"target": "offsite:chat", "rcloneSecret": "rclone", "existingClaim": "backup"},
     "mediaStore": {"existingClaim": "files"},
     "restore": {"recoverySecret": "recovery", "options": ["--to", "2026-12-24 17:30"]},
     "affinity": {"podAntiAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": [{"topologyKey": "rack"}]}},
@@ -151,6 +153,22 @@ def test_element_is_optional_and_has_its_own_host_and_pods(chart):
     assert container["image"] in (REPOSITORY / "Deploy/Container/element.yaml").read_text()
 
 
+def test_pods_use_the_default_a_created_or_an_existing_service_account(chart):
+    def account(values):
+        manifests = _render(chart, values)
+        created = [one["metadata"] for (kind, _), one in manifests.items() if kind == "ServiceAccount"]
+        return manifests["StatefulSet", "warbler"]["spec"]["template"], created
+
+    pod, created = account(_MINIMAL)
+    assert "serviceAccountName" not in pod["spec"] and not created
+    pod, created = account({**_MINIMAL, "serviceAccount": {"name": "chat"}})
+    assert pod["spec"]["serviceAccountName"] == "chat" and not created
+    pod, (created,) = account(_EVERYTHING)
+    assert pod["spec"]["serviceAccountName"] == created["name"]
+    assert created["annotations"] == _EVERYTHING["serviceAccount"]["annotations"]
+    assert pod["metadata"]["labels"]["azure.workload.identity/use"] == "true"
+
+
 def test_each_pod_reads_the_common_settings_with_its_own_location(chart):
     manifests = _render(chart, {**_MINIMAL, "locations": _LOCATIONS})
     files = {name: yaml.safe_load(text) for name, text in manifests["ConfigMap", "warbler"]["data"].items()}
@@ -241,6 +259,9 @@ def test_restore_runs_once_and_refuses_other_options_afterwards(chart, tmp_path)
         ({"existingSecret": ""}, "each run would replace the key"),
         ({"serverName": ""}, "serverName"),
         ({"element": {"url": "https://example.org:8443"}}, "a host name of its own"),
+        ({"backup": {"target": "offsite:chat"}}, "requires backup.rcloneSecret"),
+        ({"backup": {"target": "/var/backups/warbler"}}, "requires backup.existingClaim"),
+        ({"serviceAccount": {"annotations": {"team": "chat"}}}, "requires serviceAccount.create"),
         ({"replicas": 2}, "replicas"),
         ({"locations": _LOCATIONS[:2]}, "an entry for each of the 3 replicas"),
         ({"locations": [{"region": "EU"}] * 3}, "/locations/0/region"),

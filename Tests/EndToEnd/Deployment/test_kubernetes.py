@@ -13,7 +13,7 @@ from harness.helm import PASSWORD, HelmRelease, diagnostics
 from harness.kubernetes import Kubernetes
 from harness.refusals import refusal
 
-_RECOVERY_FILE = "/run/warbler/warbler-recovery.txt"
+_RECOVERY_FILE = "/var/lib/warbler/warbler-recovery.txt"
 
 
 def _object(kind, name, **fields):
@@ -31,6 +31,7 @@ def _install(release):
         _object("PersistentVolumeClaim", "backup", spec=claim),
         _object("Secret", "rclone", stringData={"rclone.conf": "[offsite]\ntype = memory\n"}),
     )
+    release.assert_refused("install", "A new server needs a backup", backup={})
     notes = release.install()
     # A rollback applies the manifest of a revision again, which must not bring back old keys.
     assert "kind: Secret" not in kubernetes.run("helm", "get", "manifest", "warbler").stdout
@@ -38,6 +39,12 @@ def _install(release):
     assert kubernetes.get("pdb/warbler")["status"]["disruptionsAllowed"] == 1
     (invite,) = re.findall(r"kubectl (.* user invite .*)", notes)
     assert "https://example.org/" in release.kubectl(*invite.replace("NAME", "olga").split())
+    assert f"cat {_RECOVERY_FILE}" in notes
+    release.recovery_file = eventually(
+        lambda: release.exec("cat", _RECOVERY_FILE, check=False).stdout, "pod 0 has started the backup", 60,
+        until=lambda text: "/var/backups/warbler" in text, interval=1,
+    )  # fmt: skip
+    release.exec("rm", _RECOVERY_FILE)
     release.start_chat()
     release.picture = media.upload(release.account, media.png(640, 480), "image/png")
     thumbnail, _ = media.thumbnail(release.account, release.picture, 96, 96, "crop")
@@ -123,15 +130,16 @@ def _restore_after_losing_all_volumes(release):
     release.sender.end()
     # The test has no storage server, so it checks the rclone Secret here and backs up to a volume.
     assert release.exec("rclone", "listremotes").stdout.split() == ["offsite:"]
-    release.exec("warbler", "backup", "start", "/var/backups/warbler", "--recovery-file", _RECOVERY_FILE)
-    recovery = {"warbler-recovery.txt": release.exec("cat", _RECOVERY_FILE).stdout}
+    recovery = {"warbler-recovery.txt": release.recovery_file}
     release.kubernetes.create(_object("Secret", "recovery", stringData=recovery))
 
     def is_complete():
         status = json.loads(release.exec("warbler", "backup", "status", "--json", check=False).stdout)
-        return status["healthy"] and status["targets"][0]["pending_files"] == 0
+        (target,) = status["targets"]
+        return status["healthy"] and target["pending_files"] == 0 and target["restorable_until"] >= ended_at
 
-    eventually(is_complete, "the first backup is complete", interval=1)
+    ended_at = time.time() * 1000
+    eventually(is_complete, "the backup has the last message", 120, interval=1)
     release.uninstall()
     release.kubectl("delete", "secret/warbler-keys")
     release.assert_refused("install", "the Secret warbler-keys with their root key does not")

@@ -63,7 +63,7 @@ def test_helm_halts_a_broken_release_then_upgrades_rolls_back_and_finalizes_unde
     with Kubernetes(context.scratch / "kubernetes", all_images) as kubernetes, diagnostics(kubernetes):
         kubernetes.add_volumes(3)
         release = HelmRelease(kubernetes, chart)
-        del release.values["backup"]
+        release.values["backup"] = {"target": "none"}
         release.values["upgrade"] = {"observeSeconds": 5}
         release.values["extraEnv"] = [{"name": "WARBLER_ALLOW_TESTING_SETTINGS", "value": "1"}]
         release.values["config"] |= {

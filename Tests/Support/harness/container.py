@@ -23,6 +23,7 @@ _CACHE = REPOSITORY / ".build-cache" / "image"
 _INPUTS = (
     ".dockerignore", "Deploy/package", "Deploy/Debian/build", "Deploy/Container/Containerfile",
     "Deploy/Container/warbler.yaml", "Deploy/Container/warbler-compose", "Deploy/Container/Cluster/haproxy.cfg",
+    "Deploy/Container/warbler-first-backup",
 )  # fmt: skip
 _CLONE_NEWNET = 0x40000000
 
@@ -176,7 +177,7 @@ class Project:
         self.name = {"Single": "warbler", "Cluster": "warbler-cluster"}[kind]
         shutil.copytree(REPOSITORY / "Deploy/Container", self.directory.parent, ignore=shutil.ignore_patterns(".env"))
         shutil.copytree(REPOSITORY / "Deploy/Helm", directory / "Deploy/Helm")
-        (self.directory / ".env").write_text("WARBLER_SERVER__NAME=example.org\n")
+        (self.directory / ".env").write_text("WARBLER_SERVER__NAME=example.org\nWARBLER_BACKUP=none\n")
 
     def __enter__(self):
         return self

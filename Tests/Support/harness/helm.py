@@ -35,7 +35,7 @@ class HelmRelease:
         self.values = {
             "serverName": "example.org",
             "config": {"partitions": {"count": 4}},
-            "backup": {"rcloneSecret": "rclone", "existingClaim": "backup"},
+            "backup": {"target": "/var/backups/warbler", "rcloneSecret": "rclone", "existingClaim": "backup"},
         }
         self.history = History()
 
