@@ -1,16 +1,22 @@
 import Configuration
 import Glibc
+import KeyFiles
 import NodeStorage
 import Platform
 import Primitives
 
 /// Restarts this program as the owner of the data directory if root has started it. Files that root
-/// created there would be unusable for the service.
+/// created there would be unusable for the service. Only root can unseal a root key, so that comes first.
 ///
 /// - Parameter isServing: Whether the process will run a node. A node keeps only the privilege to
 ///   listen on ports below 1024. A single operation keeps only the privilege to read the files that
 ///   root has named, such as a recovery file.
 func switchToOwnerOfData(_ configuration: Configuration, isServing: Bool) throws(StartFailure) {
+    if geteuid() == 0, configuration.keys.provider == .file {
+        do { try SealedRootKey(at: configuration.keys.path)?.unseal() } catch {
+            throw StartFailure(.keyUnreadable, "\(error)")
+        }
+    }
     var data = stat()
     guard geteuid() == 0, stat(configuration.data.directory, &data) == 0, data.st_uid != 0 else {
         return

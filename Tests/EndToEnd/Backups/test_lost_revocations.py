@@ -13,6 +13,7 @@ from harness import write_ahead
 from harness.admin_commands import cli_json
 from harness.backups import backup_status, export_snapshot, restore, restore_point, wait_for_backup
 from harness.browser import Browser
+from harness.checkout import UNPROTECTED
 from harness.cluster import Cluster, admit_clients
 from harness.corruption import flip_bit_in_file
 from harness.defaults import FEW, PASSWORD, REMOTE_ADMIN_SETTINGS, SELF_DEACTIVATION
@@ -316,7 +317,8 @@ def test_setup_starts_a_node_after_an_accepted_loss_and_the_backups_resume(conte
         assert done.returncode == 0, done
         return done.stdout
 
-    assert "refuse all clients" not in set_up("--server-name", "warbler.test", "--listen", f"127.0.0.1:{machine.port}")
+    options = ("--server-name", "warbler.test", "--listen", f"127.0.0.1:{machine.port}", *UNPROTECTED)
+    assert "refuse all clients" not in set_up(*options)
     machine.cli("user", "create", "anna", "--generate-password")
     machine.cli("backup", "start", context.scratch / "target", "--recovery-file", key)
     set_up("--stop")

@@ -5,7 +5,7 @@ import json
 import pytest
 
 from harness import web_client
-from harness.checkout import printed_link
+from harness.checkout import UNPROTECTED, printed_link
 from harness.eventually import eventually
 from harness.prerequisites import unpacked_file
 
@@ -59,7 +59,7 @@ def test_certificate_is_obtained_and_renewed_without_a_restart(boot, packages):
     machine.shell("dpkg -i /packages/*.deb")
     setup = (
         "warbler", "setup", "--server-name", "example.org", "--public-url", f"https://{HOST}",
-        "--acme-email", "admin@example.org", "--acme-server", DIRECTORY,
+        "--acme-email", "admin@example.org", "--acme-server", DIRECTORY, *UNPROTECTED,
     )  # fmt: skip
     failed = machine.run(*setup, check=False)
     assert failed.returncode == 1 and "Cannot obtain a certificate" in failed.stderr, failed.stderr

@@ -3,7 +3,7 @@
 import pytest
 
 from harness.browser import Browser
-from harness.checkout import create_checkout, printed_link
+from harness.checkout import UNPROTECTED, create_checkout, printed_link
 from harness.eventually import eventually
 
 pytestmark = pytest.mark.timeout(600)
@@ -88,6 +88,7 @@ def test_port_443_works_once_the_service_user_can_read_the_key(boot, systemd):
         "-addext subjectAltName=DNS:chat.test -out /etc/ssl/chat.pem -keyout /etc/ssl/chat.key"
     )
     command = (RUN, "--server-name", "chat.test", "--tls-cert", "/etc/ssl/chat.pem", "--tls-key", "/etc/ssl/chat.key")
+    command += UNPROTECTED
     refused = machine.run(*command, check=False)
     assert refused.returncode == 1 and "cannot read /etc/ssl/chat.key" in refused.stderr, refused.stderr
     assert not machine.path("/etc/warbler/warbler.yaml").exists()

@@ -11,6 +11,7 @@ import pytest
 
 from harness import media
 from harness.browser import Browser
+from harness.checkout import UNPROTECTED
 from harness.eventually import eventually
 from harness.later_releases import release_files, write_launcher
 from harness.lazy import LazyModule
@@ -23,7 +24,7 @@ pytestmark = pytest.mark.timeout(600)
 
 PORT = 8008
 PASSWORD = "correct horse battery"
-SETUP = ("warbler", "setup", "--server-name", "example.org", "--public-url", "https://chat.example.org")
+SETUP = ("warbler", "setup", "--server-name", "example.org", "--public-url", "https://chat.example.org", *UNPROTECTED)
 
 
 def _install(machine, pattern="/packages/*.deb"):

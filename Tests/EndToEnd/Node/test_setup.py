@@ -11,7 +11,7 @@ import subprocess
 import pytest
 
 from harness.browser import Browser
-from harness.checkout import Checkout, printed_link
+from harness.checkout import UNPROTECTED, Checkout, printed_link
 from harness.node import free_port
 from harness.remote_cli import recovery_codes_on, totp_code
 
@@ -98,11 +98,11 @@ def test_all_unmet_requirements_are_reported_before_any_change(checkout):
     assert list(checkout.home.iterdir()) == []
 
 
-def test_terminal_is_asked_for_the_name_the_url_tls_and_encryption(checkout):
+def test_terminal_is_asked_for_the_name_the_url_tls_the_backup_the_key_and_encryption(checkout):
     port = free_port()
     keyboard, terminal = pty.openpty()
     with open(keyboard, "wb", buffering=0) as keyboard, open(terminal) as terminal:
-        keyboard.write(b"example.org\nhttps://chat.example.org\n3\nmaybe\nnever\n")
+        keyboard.write(b"example.org\nhttps://chat.example.org\n3\nnone\nyes\ndata-disk\nmaybe\nnever\n")
         output = _succeeds(checkout.run("--listen", f"127.0.0.1:{port}", stdin=terminal))
     assert "@admin:example.org" in output and f"to http://127.0.0.1:{port}" in output, output
     assert printed_link(output).startswith("https://chat.example.org/")
@@ -114,8 +114,28 @@ def test_terminal_is_asked_for_the_name_the_url_tls_and_encryption(checkout):
     assert re.search(r"encrypt_new_rooms +policy +private", checkout.cli("policy", "list"))
 
 
+def test_production_server_needs_a_backup_and_an_answer_about_the_root_key(checkout):
+    options = ("--server-name", "example.org", "--listen", f"127.0.0.1:{free_port()}")
+    _fails(checkout.run(*options), "--no-backup", "--root-key data-disk", "Nothing was changed")
+    _fails(checkout.run(*options, "--no-backup", "--root-key", checkout.home / "key"), "would be on the data disk")
+    _fails(checkout.run(*options, "--no-backup", "--root-key", "/dev/shm/warbler/key"), "lost at the next reboot")
+    assert list(checkout.home.iterdir()) == []
+
+    _fails(checkout.run(*options, "--root-key", "data-disk", "--backup", "/usr"), "its backup did not start")
+    _fails(checkout.run(), "The server has no backup")
+    target, recovery = checkout.home / "backups/chat", checkout.home / ".config/warbler/warbler-recovery.txt"
+    output = _succeeds(checkout.run("--backup", target))
+    assert f"Move the recovery file {recovery}" in output and printed_link(output).startswith("https://example.org/")
+    assert str(target) in recovery.read_text()
+    recovery.unlink()
+    for again in ((), (*options, "--root-key", "data-disk", "--backup", target)):
+        assert "recovery file" not in _succeeds(checkout.run(*again))
+    status = checkout.run("--status").stdout
+    assert str(target) in status and "The disk is not protected" in status, status
+
+
 def test_purge_asks_a_terminal_before_it_stops_the_node(checkout):
-    _succeeds(checkout.run("--server-name", "example.org", "--listen", f"127.0.0.1:{free_port()}"))
+    _succeeds(checkout.run("--server-name", "example.org", "--listen", f"127.0.0.1:{free_port()}", *UNPROTECTED))
     keyboard, terminal = pty.openpty()
     with open(keyboard, "wb", buffering=0) as keyboard, open(terminal) as terminal:
         keyboard.write(b"no\nyes\n")
@@ -128,9 +148,11 @@ def test_purge_asks_a_terminal_before_it_stops_the_node(checkout):
 def test_configuration_is_written_only_after_a_join_has_succeeded(context, checkout):
     # These nodes choose their own peer ports, which `free_port` cannot reserve. Simultaneous runs take turns.
     fcntl.flock(context.cleanup.enter_context(open("/tmp/warbler-test-peer-ports.lock", "a")), fcntl.LOCK_EX)
-    _succeeds(checkout.run("--server-name", "example.org", "--listen", f"127.0.0.1:{free_port()}"))
+    _succeeds(checkout.run("--server-name", "example.org", "--listen", f"127.0.0.1:{free_port()}", *UNPROTECTED))
     directory = checkout.home / "second"
     second = ("--config-dir", directory, "--listen", f"127.0.0.1:{free_port()}")
+    _fails(checkout.run(*second, "--join", "malformed"), "--root-key data-disk")
+    second += ("--root-key", "data-disk")
     try:
         _fails(checkout.run(*second, "--join", "malformed"), "E-JOIN-TOKEN")
         assert not (directory / "warbler.yaml").exists()

@@ -18,6 +18,7 @@ import yaml
 from harness import scim
 from harness.backups import backup_status, restore_point, wait_for_backup, wait_for_files
 from harness.browser import Browser
+from harness.checkout import UNPROTECTED
 from harness.cluster import admit_clients
 from harness.defaults import PASSWORD
 from harness.devices import API
@@ -87,7 +88,7 @@ class Company:
         """Nodes.md"""
         (token,) = re.findall(r"--join (\S+)", self.admin.cli("cluster", "add", server.name).stdout)
         server.install_configuration(self.admin.path(CONFIG).read_text())
-        server.cli("setup", "--join", token, "--listen", f"{server.address}:8008")
+        server.cli("setup", "--join", token, "--listen", f"{server.address}:8008", *UNPROTECTED)
         self.nodes.append(server)
 
     def wait_for_cluster(self):
@@ -227,7 +228,7 @@ def import_synapse(company):
         company.nodes.append(node := company.premises.new_server(1, "warbler-import"))
         node.cli(
             "setup", "--server-name", SERVER_NAME, "--public-url", PUBLIC["public_base_url"],
-            "--listen", f"{node.address}:8008", "--behind-proxy",
+            "--listen", f"{node.address}:8008", "--behind-proxy", *UNPROTECTED,
         )  # fmt: skip
         node.cli("config", "set", CONFIG, f"network.trusted_proxies=127.0.0.0/8,::1,{SERVICES}")
         node.cli("setup")

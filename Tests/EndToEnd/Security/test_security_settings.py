@@ -37,4 +37,5 @@ def test_status_shows_the_effective_mfa_policy_and_warns_without_a_login_page(co
     node.settings = {"server": PUBLIC}
     node.write_config()
     security = node.start().status()["security"]
-    assert (security["mfa_required_for"], security["warnings"]) == ("administrators", [])
+    (warning,) = security["warnings"]
+    assert security["mfa_required_for"] == "administrators" and "The disk is not protected" in warning

@@ -12,7 +12,7 @@ from itertools import count
 import pytest
 
 from harness.audit_log import line
-from harness.checkout import Checkout
+from harness.checkout import UNPROTECTED, Checkout
 from harness.compiler import compile_c
 from harness.directories import directory_contents
 from harness.fixtures import check_responses, migrate, node_on, recorded_level, saved_node, unpack
@@ -161,7 +161,8 @@ def test_setup_migrates_a_single_node(context):
     checkout, port = Checkout(context), free_port()
     context.cleanup.callback(checkout.run, "--stop")
     data = checkout.home / "data"
-    checkout.run("--server-name", SERVER_NAME, "--listen", f"127.0.0.1:{port}", "--data", str(data)).check_returncode()
+    options = ("--server-name", SERVER_NAME, "--listen", f"127.0.0.1:{port}", "--data", str(data))
+    checkout.run(*options, *UNPROTECTED).check_returncode()
     checkout.run("--stop").check_returncode()
     configuration = checkout.home / ".config/warbler"
     checkout.cli("config", "set", configuration / "warbler.yaml", "partitions.count=2")

@@ -9,6 +9,8 @@ from .node import binary
 from .prerequisites import needs_root
 
 ROOT = Path(__file__).resolve().parents[3]
+#: The options of `warbler setup` for a server that has neither a backup nor a protected disk.
+UNPROTECTED = ("--no-backup", "--root-key", "data-disk")
 
 
 def create_checkout(root):

@@ -22,7 +22,7 @@ package struct SecurityStatus {
         let warnings = [
             deniesAllAddresses ? AdmissionNotice.warning() : nil, configuration.mfaWarning,
             thumbnailWarning,
-            configuration.testingWarning,
+            configuration.testingWarning, diskWarning,
         ].compactMap { $0 }
         return .init(
             mfaRequiredFor: configuration.effectiveSecondFactorPolicy.rawValue,
@@ -50,6 +50,15 @@ package struct SecurityStatus {
         if let warning = configuration.testingWarning {
             logger.log(.warning, "test-only settings are in use", [.reason: LogValue(warning)])
         }
+    }
+
+    private var diskWarning: String? {
+        guard configuration.keys.provider == .file,
+            let key = Files.device(of: configuration.keys.path),
+            key == Files.device(of: configuration.data.directory)
+        else { return nil }
+        return "The disk is not protected, because the root key is stored with the data. See "
+            + "`warbler guide Security#move-the-root-key`."
     }
 
     private var thumbnailWarning: String? {

@@ -16,6 +16,13 @@ extension Installation {
             && (exists(Programs.copiedUnit) || exists("/lib/systemd/system/warbler.service"))
     }
 
+    /// Returns a message if the sandbox of the service hides a path.
+    func visibilityProblem(of path: String) -> String? {
+        guard canUseSystemd else { return nil }
+        let hidden = ["/home/", "/root/", "/tmp/", "/var/tmp/"].first(where: path.hasPrefix)
+        return hidden.map { "The service cannot see \($0). Move \(path) elsewhere." }
+    }
+
     /// The process ID of the server, or nil if it is not running.
     var runningProcess: pid_t? {
         guard usesSystemd else { return detachedProcess }
@@ -37,6 +44,7 @@ extension Installation {
         let daemon = Programs.directory(for: self) + "/warblerd"
         if usesSystemd {
             try allowWrites(to: configuration.data.directory)
+            try installKeyUnit(for: configuration)
             try runTool(["systemctl", "enable", "warbler"])
         }
         if runningProcess != nil {
@@ -54,10 +62,7 @@ extension Installation {
     /// Lets the unit write to a data directory other than the default.
     private func allowWrites(to data: String) throws {
         let text = data == defaultData ? "" : "[Service]\nReadWritePaths=\"\(data)\"\n"
-        guard text != readText(Self.unitOverride) else { return }
-        try createDirectories(parent(of: Self.unitOverride))
-        try writeFile(text, to: Self.unitOverride, mode: 0o644)
-        try runTool(["systemctl", "daemon-reload"])
+        try writeUnit(text, to: Self.unitOverride)
     }
 
     private func startDetached(_ daemon: String, _ configuration: Configuration) throws {

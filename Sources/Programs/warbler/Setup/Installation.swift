@@ -1,6 +1,7 @@
 import AdminProtocol
 import Configuration
 import Glibc
+import KeyFiles
 import Platform
 
 /// The locations of one node's files on this machine.
@@ -24,6 +25,10 @@ struct Installation {
     var configurationFile: String { directory + "/warbler.yaml" }
     /// A file that exists from the first restart of an upgrade until it or its rollback is complete.
     var upgradeMarker: String { directory + "/upgrade-in-progress" }
+    /// A file that exists from the creation of a server until the backup that it needs has started.
+    var backupMarker: String { directory + "/backup-pending" }
+    /// The recovery file of `--backup`, until the administrator has moved it to another machine.
+    var recoveryFile: String { directory + "/warbler-recovery.txt" }
     /// The copy of the release that `--web-client` names.
     var webClientDirectory: String {
         isSystemWide ? "/usr/local/share/warbler-web-client" : directory + "/web-client"
@@ -91,13 +96,21 @@ struct Installation {
         for name in try fileNames(in: data) where name != "lost+found" {
             try removeTree("\(data)/\(name)")
         }
-        for path in [Self.unitOverride, Certbot.webroot] where isSystemWide { try removeTree(path) }
+        for path in Self.unitFiles + [Certbot.webroot] where isSystemWide { try removeTree(path) }
         try removeTree(webClientDirectory)
         let logs = parent(of: logFile)
         let files = try fileNames(in: logs).map { "\(logs)/\($0)" }.filter { $0.hasPrefix(logFile) }
         for file in files + [configurationFile, configurationFile + ".before"] { unlink(file) }
-        unlink(upgradeMarker)
-        let key = directory + "/root.key"
+        for marker in [upgradeMarker, backupMarker] { unlink(marker) }
+        // A later server in this directory needs a recovery file of its own.
+        if case let copy = "\(recoveryFile).\(time(nil))", rename(recoveryFile, copy) == 0 {
+            Terminal.show("The recovery file is kept as \(copy), because the backup needs it.")
+        }
+        var key = directory + "/root.key"
+        if let sealed = SealedRootKey(at: key) {
+            for path in [sealed.memoryPath, key] { unlink(path) }
+            key = sealed.sealedPath
+        }
         if content == .nothing, exists(key) {
             // The data may be on a disk that is not mounted, and only this key decrypts it.
             let copy = "\(key).\(time(nil))"

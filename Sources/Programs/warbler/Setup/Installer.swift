@@ -15,17 +15,21 @@ struct Installer {
     /// Settings that take precedence over the options.
     private var fixed: Settings
     private let current: Configuration?
-    private let planned: Configuration
+    private let keyPlace: RootKeyPlace
+    let planned: Configuration
 
     init(
         _ installation: Installation,
         _ options: ServerOptions,
         _ source: DataSource,
+        keyPlace: RootKeyPlace = .dataDisk,
         settings: Settings = [:]
     ) throws {
         (self.installation, self.options, self.source) = (installation, options, source)
         current = installation.isConfigured ? try installation.configuration() : nil
+        self.keyPlace = keyPlace
         fixed = settings
+        fixed["keys.path"] = keyPlace.path
         if let socket = current?.admin.socketPath, access(existingAncestor(of: socket), W_OK) != 0,
             !exists(parent(of: socket))
         {
@@ -50,8 +54,9 @@ struct Installer {
     // MARK: Requirements
 
     /// Reports all unmet requirements at once, before anything is changed.
-    func checkRequirements() throws {
-        let problems = (machineProblems + directoryProblems + listenerProblems).compactMap { $0 }
+    func checkRequirements(adding others: [String] = []) throws {
+        let problems =
+            (machineProblems + directoryProblems + listenerProblems).compactMap { $0 } + others
         guard !problems.isEmpty else { return }
         throw SetupError(
             "Cannot start Warbler. Fix these problems and run the command again:\n\n"
@@ -94,7 +99,9 @@ struct Installer {
         switch DataDirectoryContent(of: data) {
         case .foreign:
             problems.append("\(data) contains other files. Choose an empty directory with --data.")
-        case .server where planned.keys.provider == .file && !exists(planned.keys.path):
+        case .server
+        where planned.keys.provider == .file && !exists(planned.keys.path)
+            && SealedRootKey(at: planned.keys.path) == nil:
             problems.append(
                 "The directory \(data) contains data, but its root key \(planned.keys.path) is "
                     + "missing. Restore the root key from your copy."
@@ -117,11 +124,7 @@ struct Installer {
                 )
             }
         }
-        for path in [data] + serverFiles where installation.canUseSystemd {
-            let hidden = ["/home/", "/root/", "/tmp/", "/var/tmp/"].first(where: path.hasPrefix)
-            problems.append(hidden.map { "The service cannot see \($0). Move \(path) elsewhere." })
-        }
-        return problems
+        return problems + ([data] + serverFiles).map(installation.visibilityProblem)
     }
 
     private var isJoiningAnew: Bool { source.join != nil && !exists(data + "/peers") }
@@ -178,13 +181,8 @@ struct Installer {
         let user = installation.isRoot ? ServiceUser.current : nil
         let mode: mode_t = user == nil ? 0o600 : 0o640
         let file = installation.configurationFile
-        if planned.keys.provider == .file, !exists(planned.keys.path) {
-            try RootKeySource.createFile(at: planned.keys.path)
-            if let user,
-                chown(planned.keys.path, 0, user.group) | chmod(planned.keys.path, mode) != 0
-            {
-                throw SetupError(cannot: "set the permissions of \(planned.keys.path)")
-            }
+        if planned.keys.provider == .file {
+            try keyPlace.createKey(at: planned.keys.path, for: user)
         }
         try options.webClient.release?.install(in: installation)
         if planned.network.acmeWebroot == Certbot.webroot { try createDirectories(Certbot.webroot) }

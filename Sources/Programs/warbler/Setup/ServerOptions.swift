@@ -98,11 +98,11 @@ struct ServerOptions: ParsableArguments {
                 "The server name is the domain in user IDs, as in @alice:example.org. It cannot be "
                     + "changed later.\nKeep `localhost` for a trial on this machine.\n"
             )
-            serverName = try ask("Server name", default: "localhost")
+            serverName = try askOnTerminal("Server name", default: "localhost")
         }
         guard serverName != "localhost" else { return }
         if publicURL == nil {
-            let answer = try ask(
+            let answer = try askOnTerminal(
                 "Public URL",
                 default: serverName.map { "https://\($0)" } ?? "none"
             )
@@ -118,11 +118,11 @@ struct ServerOptions: ParsableArguments {
 
                 """
             )
-            switch try ask("Choice", default: "1") {
-            case "1": acmeEmail = try ask("E-mail address for the certificate authority")
+            switch try askOnTerminal("Choice", default: "1") {
+            case "1": acmeEmail = try askOnTerminal("E-mail address for the certificate authority")
             case "2":
-                tlsCert = fullPath(try ask("Certificate chain file"))
-                tlsKey = fullPath(try ask("Private key file"))
+                tlsCert = fullPath(try askOnTerminal("Certificate chain file"))
+                tlsKey = fullPath(try askOnTerminal("Private key file"))
             case "3": behindProxy = true
             default: continue
             }
@@ -140,21 +140,8 @@ struct ServerOptions: ParsableArguments {
         Terminal.note(
             "Element Web is installed. Warbler can serve it at \(url),\nif that name resolves to this server.\n"
         )
-        if try ask("Serve Element Web?", default: "yes").lowercased().hasPrefix("y") {
+        if try askOnTerminal("Serve Element Web?", default: "yes").lowercased().hasPrefix("y") {
             webClient.path = WebClientRelease.packaged.path
-        }
-    }
-
-    private func ask(_ question: String, default fallback: String? = nil) throws -> String {
-        while true {
-            Terminal.note(question + (fallback.map { " [\($0)]" } ?? "") + ": ")
-            guard let line = readLine() else {
-                throw SetupError("The input ended. Nothing was changed.")
-            }
-            let words = line.split(whereSeparator: \.isWhitespace)
-            if let answer = words.isEmpty ? fallback : words.joined(separator: " ") {
-                return answer
-            }
         }
     }
 

@@ -12,8 +12,11 @@ struct SetupCommand: ParsableCommand {
         discussion: """
             The first run writes the configuration and the root key, starts the server, and prints \
             a link that creates the first owner. On a terminal, it asks for the server name, the \
-            public URL, TLS and encryption unless they are given as options. Otherwise, the \
-            default is a trial server named `localhost`.
+            public URL, TLS, the backup and encryption unless they are given as options. \
+            Otherwise, the default is a trial server named `localhost`.
+
+            Any other server needs --backup or --no-backup. Its root key is sealed with the TPM. \
+            Without a TPM, the key must be on another device than the data; see --root-key.
 
             A later run starts the server if it is stopped, and restarts it if the program or the \
             configuration has changed. Server options are saved, so you need them only once.
@@ -46,6 +49,7 @@ struct SetupCommand: ParsableCommand {
     }
 
     @OptionGroup(title: "Server options") var server: ServerOptions
+    @OptionGroup(title: "Protection options") var protection: ProtectionOptions
     @OptionGroup(title: "Join and restore options") var source: DataSource
 
     @Flag var action: Action?
@@ -123,6 +127,10 @@ struct SetupCommand: ParsableCommand {
             action == nil || !source.restoreOptions.dryRun,
             "--dry-run cannot be used with --\(action?.rawValue ?? "")."
         )
+        try require(
+            protection.backup == nil || !source.isGiven,
+            "--backup cannot be used with --join or --restore, which keep the existing targets."
+        )
         try require(!purge || action == .uninstall, "--purge requires --uninstall.")
         try require(
             server.serverName == nil || !source.isGiven,
@@ -160,13 +168,16 @@ struct SetupCommand: ParsableCommand {
             try server.askForMissingValues(includingName: !source.isGiven)
             try server.offerWebClient(in: installation)
         }
-        let installer = try Installer(installation, server, source)
-        try installer.checkRequirements()
+        let planned = try Installer(installation, server, source).planned
+        let protection = try Protection(protection, for: planned, in: installation, from: source)
+        let installer = try Installer(installation, server, source, keyPlace: protection.keyPlace)
+        try installer.checkRequirements(adding: protection.problems)
         if installation.isRoot { try ServiceUser.createIfMissing() }
         try installation.createDirectory(installation.directory, for: .reading)
         try installation.lock()
         try installation.migrateIfNeeded()
         try RollingUpgrade(cluster: cluster, observeSeconds: observe).run()
+        try protection.prepareBackup()
         let configuration = try installer.install()
         let usesCertbot = installation.isSystemWide && Certbot.isUsed(by: configuration)
         if usesCertbot { try Certbot.configureRenewal(for: configuration) }
@@ -180,6 +191,7 @@ struct SetupCommand: ParsableCommand {
             try removeTree(installation.webClientDirectory)
         }
         try cluster.start(size: nodes ?? regions?.nodesMin ?? 1, like: configuration)
+        try protection.startBackup(configuration)
         let choice = encryption ?? (source.isGiven ? nil : EncryptionChoice.ask(for: configuration))
         try choice?.store(in: configuration)
         SetupSummary(cluster: cluster, configuration: configuration).show(owner: owner)

@@ -1,6 +1,7 @@
 import AdminProtocol
 import Configuration
 import Glibc
+import KeyFiles
 import Primitives
 
 /// The report that `warbler setup` prints once the server is ready. Its last line is a link.
@@ -14,7 +15,8 @@ struct SetupSummary {
 
     func show(owner: String) {
         let paragraphs: [String?] = [
-            "\nWarbler is running.", fields, pathHint, keyWarning, nodes, proxyHint, emailHint,
+            "\nWarbler is running.", fields, pathHint, keyWarning, recoveryHint, nodes, proxyHint,
+            emailHint,
             webClientHint, refusalWarning,
             link(forOwner: owner),
         ]
@@ -52,6 +54,10 @@ struct SetupSummary {
         guard let keyFile else { return nil }
         let advice =
             "Keep a copy of the root key on another machine. The data cannot be decrypted without it."
+        guard SealedRootKey(at: keyFile) == nil else {
+            return
+                "The root key is sealed with the TPM, and only this machine can unseal it.\n\(advice)"
+        }
         guard fileStatus(keyFile)?.st_dev == fileStatus(configuration.data.directory)?.st_dev else {
             return advice
         }
@@ -60,6 +66,14 @@ struct SetupSummary {
             Warning: the root key and the data are on the same file system, so a stolen disk exposes both.
             Before production use, move the key as described in
             `warbler guide Security#move-the-root-key`.
+            """
+    }
+
+    private var recoveryHint: String? {
+        guard exists(cluster.first.recoveryFile) else { return nil }
+        return """
+            Move the recovery file \(cluster.first.recoveryFile) to another machine now.
+            A restore is impossible without it, and anyone who has it can read the backup.
             """
     }
 

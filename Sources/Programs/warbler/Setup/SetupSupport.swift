@@ -27,6 +27,20 @@ func runTool(_ arguments: [String]) throws -> String {
     return output
 }
 
+/// Repeats a question until it has an answer or a default.
+func askOnTerminal(_ question: String, default fallback: String? = nil) throws -> String {
+    while true {
+        Terminal.note(question + (fallback.map { " [\($0)]" } ?? "") + ": ")
+        guard let line = readLine() else {
+            throw SetupError("The input ended. Nothing was changed.")
+        }
+        let words = line.split(whereSeparator: \.isWhitespace)
+        if let answer = words.isEmpty ? fallback : words.joined(separator: " ") {
+            return answer
+        }
+    }
+}
+
 /// Checks a condition until it holds, and returns false if the time limit expires first.
 func waitUntil(seconds: UInt64?, _ condition: () throws -> Bool) rethrows -> Bool {
     let deadline = seconds.map { MonotonicTime.now.adding(milliseconds: $0 * 1_000) }

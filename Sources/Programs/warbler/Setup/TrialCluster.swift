@@ -2,6 +2,7 @@ import AdminProtocol
 import ArgumentParser
 import Configuration
 import Glibc
+import KeyFiles
 import Platform
 import Primitives
 
@@ -83,7 +84,10 @@ struct TrialCluster {
             options.region = location.region
             options.zone = location.zone
         }
-        let installer = try Installer(node, options, source, settings: settings)
+        // Every node has all data, so one plain key would expose the disk.
+        let place: RootKeyPlace =
+            SealedRootKey(at: configuration.keys.path) == nil ? .dataDisk : .tpm
+        let installer = try Installer(node, options, source, keyPlace: place, settings: settings)
         try installer.checkRequirements()
         try node.createDirectory(node.directory, for: .reading)
         let own = try installer.install()
