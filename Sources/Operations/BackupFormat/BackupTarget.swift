@@ -192,7 +192,13 @@ package struct BackupTarget: Sendable {
         let stored = Result { try bytes.map(decode) }
         guard (try? stored.get()) == nil, name != Self.manifestCopy else { return try stored.get() }
         let bytesMax = DirectoryStorage.smallBytesMax
-        return try rebuild(name, bytesMax: bytesMax) { try? decode($0) } ?? stored.get()
+        if let rebuilt = try rebuild(name, bytesMax: bytesMax, verify: { try? decode($0) }) {
+            return rebuilt
+        }
+        guard bytes == nil, try storage.read(name + Parity.suffix) != nil else {
+            return try stored.get()
+        }
+        throw ArchiveError.corrupt("only a damaged parity file is left")
     }
 
     /// Writes a manifest twice, because damage to one file would otherwise lose the newest data.

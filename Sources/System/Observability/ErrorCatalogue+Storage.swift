@@ -61,7 +61,7 @@ extension ErrorCatalogue {
             "The replicas of a partition have different rows or log entries",
             exit: 78,
             """
-            All replicas take a Raft snapshot at the same log entry and compare digests. The \
+            The replicas compare digests of their row changes and of their Raft snapshots. The \
             digest of this node differs from that of the majority, or there is no majority for any \
             digest. The cause is faulty hardware or a defect in Warbler. If a majority agrees, the \
             node stops serving the partition and copies it from the other nodes. Otherwise nothing \

@@ -23,6 +23,9 @@ struct NewMediaStore {
         storage = try current.open(name, spoolParent: spool).storage
         let source = try current.fileSource(name)
         (target, access) = (source.target, source.access)
+        if !source.access.isEmpty {
+            try RemoteSettings(section: source.access).checkSuitsNewTarget()
+        }
         let path = directory + "/history"
         let earlier = try readSmallFile(path).flatMap {
             UInt64(String(decoding: $0, as: UTF8.self))

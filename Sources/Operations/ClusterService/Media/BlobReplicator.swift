@@ -383,6 +383,7 @@ package final class BlobReplicator: @unchecked Sendable {
             return
         }
         (seen[partition], copied[partition]) = (nil, nil)
+        exchange.forgetDeletions()
         missingBlobs.withLock { missingBlobs in
             missingBlobs = missingBlobs.filter {
                 $0.value.isCorrupt || $0.value.file?.partition != partition

@@ -102,6 +102,7 @@ package final class NodeReports: Sendable {
     ) -> [Job] {
         let links = view.links
         let send: @Sendable () -> Void = { [self] in
+            for (id, report) in latest { view.node.recordStart(of: id, at: report.startedAt) }
             var report = NodeReport(version: BuildInfo.version, startedAt: startedAt, sentAt: .now)
             (report.diskFreeBytes, report.diskTotalBytes) = (disk.freeBytes, disk.totalBytes)
             report.diskLevel = disk.level

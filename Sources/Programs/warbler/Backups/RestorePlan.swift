@@ -64,7 +64,7 @@ struct RestorePlan {
         }
         if !installation.isConfigured {
             steps.append(
-                "Create a root key in \(installation.directory). Without a TPM, it is a plain file."
+                "Create a root key. Without a TPM or --root-key, it stays readable in \(installation.directory)."
             )
         }
         let loss =

@@ -47,6 +47,12 @@ struct RestoreRun: ParsableCommand {
     )
     var configDir: String?
 
+    @Option(
+        help: ArgumentHelp("As for `warbler setup`.", valueName: "file"),
+        transform: { try RootKeyPlace($0) }
+    )
+    var rootKey: RootKeyPlace?
+
     func validate() throws {
         try require(
             server.serverName == nil,
@@ -57,7 +63,7 @@ struct RestoreRun: ParsableCommand {
     func run() throws {
         umask(0o077)
         var setup = try SetupCommand.parse([])
-        (setup.server, setup.configDir) = (server, configDir)
+        (setup.server, setup.configDir, setup.protection.rootKey) = (server, configDir, rootKey)
         (setup.source.restore, setup.source.from) = (file, from)
         setup.source.restoreOptions = options
         guard !options.dryRun else { return try setup.run() }
@@ -77,6 +83,7 @@ struct RestoreRun: ParsableCommand {
         if !yes {
             try Terminal.confirm("Restore now?", cancelled: "Cancelled. Nothing was changed.")
         }
+        try cluster.first.allowWrites(toBackups: plan.resumedTargets)
         let configuration = try setup.start(cluster, asking: !plan.knowsAddress)
         let node = try NodeOptions.parse(["--socket", configuration.adminSocketPath])
         let isResumed = try resumeBackups(plan, at: configuration.adminSocketPath, with: recovery)

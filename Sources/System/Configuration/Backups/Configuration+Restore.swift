@@ -89,6 +89,7 @@ extension Configuration {
             ("OIDC", !openIDProviders.isEmpty), ("email", email.isEnabled),
             ("calls", !calls.turnURIs.isEmpty), ("syslog", audit.syslogHost != nil),
             ("web client", webClient.directory != nil),
+            ("redirects of agents", !login.allowedAgentRedirects.isEmpty),
         ]
         return parts.filter(\.1).map(\.0)
     }
