@@ -1,5 +1,5 @@
 import Platform
-package import Primitives
+import Primitives
 
 /// The state of all targets in a recovery file, from which a restore chooses its source.
 package struct TargetSurvey: Sendable {
@@ -75,7 +75,7 @@ package struct TargetSurvey: Sendable {
         let lines = backups.map { backup in
             let restore = backup.manifest.lineage.last.map { "restored to \(utc($0.pointInTime))" }
             return "\n  \(backup.name): the server \(restore ?? "that was never restored"), "
-                + "until \(utc(backup.manifest.latestClock))"
+                + "until \(utc(backup.manifest.latestClock.wallTime))"
         }
         return
             "Several servers have written to the targets at the same time, as after a rehearsal. "
@@ -93,7 +93,7 @@ package struct TargetSurvey: Sendable {
         for (name, error) in failures {
             lines.append(
                 "Warning: cannot read the backup target \(name): \(error). It may contain newer "
-                    + "data than \(newest.name), which ends at \(utc(newest.manifest.latestClock))."
+                    + "data than \(newest.name), which ends at \(utc(newest.manifest.latestClock.wallTime))."
             )
         }
         for other in otherTimelines {

@@ -1,5 +1,5 @@
-package import BackupFormat
-import Encryption
+import BackupFormat
+package import Encryption
 import Glibc
 import KeyFiles
 import Observability
