@@ -216,7 +216,7 @@ package final class BlobExchange: @unchecked Sendable {
     }
 
     /// Lets the deleted blobs arrive again, because the rows that deleted them may have been wrong.
-    func forgetDeletions() { queue.sync { deleted.removeAll() } }
+    package func forgetDeletions() { queue.sync { deleted.removeAll() } }
 
     // MARK: Queue only
 

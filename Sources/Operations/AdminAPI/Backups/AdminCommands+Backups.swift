@@ -2,6 +2,7 @@ import AdminProtocol
 import BackupFormat
 import BackupService
 import ClusterService
+import Configuration
 import Dispatch
 import Encryption
 import Glibc

@@ -40,7 +40,7 @@ extension RestoredLogs {
             }
             notes.originalSettings = originalSettings
         }
-        let time = utc(agreed?.pointInTime ?? min(end, completeUntil))
+        let time = utc((agreed?.pointInTime ?? min(end, completeUntil)).wallTime)
         let losses: [(Bool, String)] = [
             (mayLackHolds, "The snapshot lacks all changes after \(time), including erasures."),
             (agreed != nil && !keepsSessions, "Changes after \(time) may be lost."),

@@ -1,5 +1,6 @@
 import AdminProtocol
 import ArgumentParser
+import MatrixModel
 
 /// The `warbler restore` command group.
 struct RestoreCommands: ParsableCommand {

@@ -1,3 +1,4 @@
+import BackupFormat
 import Configuration
 import Doctor
 import Glibc
