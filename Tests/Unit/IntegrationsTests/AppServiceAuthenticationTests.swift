@@ -4,6 +4,7 @@ import Homeserver
 import Integrations
 import MatrixModel
 import Primitives
+import Queries
 import Testing
 
 /// Tests as which users an application service can act, and when its tokens stop working.
