@@ -1,4 +1,3 @@
-import BackupFormat
 package import Encryption
 import Glibc
 import KeyFiles
@@ -23,7 +22,7 @@ package enum RecoveredDirectory {
     ]
     /// The files that belong to the data or to its node key ring, but are not data by themselves.
     private static let companionNames =
-        [LossMarker.name, "seal", DirectorySeal.Cache.contact.rawValue, RestoreNotes.fileName]
+        [LossMarker.name, "seal", DirectorySeal.Cache.contact.rawValue, "restore-notes"]
         + DirectorySeal.File.allCases.map(\.rawValue).filter { !names.contains($0) }
 
     /// Returns whether the directory contains any server data.
