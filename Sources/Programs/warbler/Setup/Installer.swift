@@ -207,7 +207,9 @@ struct Installer {
             Terminal.show("This machine is already a cluster node.")
         } else if source.isGiven || current == nil {
             let draft = file + ".new"
-            try writeFile(planned.fileText, to: draft, mode: mode, group: user?.group)
+            // A draft that stated the default number of partitions would contradict other data.
+            let text = source.isGiven ? planned.fileText(replacing: draft) : planned.fileText
+            try writeFile(text, to: draft, mode: mode, group: user?.group)
             defer { unlink(draft) }
             result = try fillData(with: draft)
         }
