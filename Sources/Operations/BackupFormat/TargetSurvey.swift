@@ -61,6 +61,14 @@ package struct TargetSurvey: Sendable {
         }.map(\.name)
     }
 
+    /// Returns the backups that have changes from after the end of `backup`.
+    package func backups(newerThan backup: Backup) -> [Backup] {
+        let equals = current.contains(backup.name) ? current : []
+        return backups.filter {
+            $0.manifest.latestClock > backup.manifest.latestClock && !equals.contains($0.name)
+        }
+    }
+
     /// The backups that lack recent data. They supply only uploaded files.
     package var outdated: [String] { backups.map(\.name).filter { !current.contains($0) } }
 

@@ -104,7 +104,6 @@ extension Service {
         services.add(start: audit.start)
         services.add(jobs: [core.view.auditMonitor.job(node, cluster, logger)])
         services.add(jobs: [commands.localLocks.job, commands.checklist.job(gateway)])
-        services.add(jobs: core.afterImport([commands.settingsJob(leadership)]))
         services.add(jobs: [Reconciler(gateway.commands, leadership).job])
         services.add(jobs: [GroupSync(core.accounts, leadership, logger).job])
         services.add(jobs: [ApprovalMonitor(core.accounts, leadership, logger).job])
@@ -130,6 +129,9 @@ extension Service {
         _ backups: Backups,
         to services: inout ServiceList
     ) {
+        let leadership = core.maintenance.leadership
+        let recorder = SettingsRecorder.job(core.node, core.gateway, configuration, leadership)
+        services.add(jobs: core.afterImport([recorder]))
         services.add(start: { core.afterImport(core.replicator.start(core.gateway.commands)) })
         services.add(stop: core.replicator.stop)
         services.add(jobs: [core.fileRestorer.job])

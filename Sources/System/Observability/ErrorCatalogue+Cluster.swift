@@ -26,6 +26,7 @@ extension ErrorCatalogue {
         Entry(
             .clusterSplit,
             "Nodes that a recovery or a restore excludes are still running",
+            exit: 78,
             """
             A quorum loss recovery creates a new cluster. If the other nodes were only unreachable, \
             they continue as a second cluster (a split brain), and the data of the two clusters \

@@ -16,10 +16,9 @@ extension ReplicaScheduler {
 
     /// Returns an empty report, or nil if this node has no peers or may not send the message yet.
     private func makeRowHashReport() -> RowHashReport? {
-        guard let own = peerTracker.own, !peerTracker.nodes.isEmpty,
-            featureLevel >= RowHashReport.introduced
-        else { return nil }
-        return RowHashReport(from: own, release: ByteString(settings.release.version))
+        guard let own = peerTracker.own, !peerTracker.nodes.isEmpty else { return nil }
+        let report = RowHashReport(from: own, release: ByteString(settings.release.version))
+        return featureLevel >= report.requiredLevel ? report : nil
     }
 
     /// Sends the periodic report, and continues the discards that had to wait. Call it on each tick.

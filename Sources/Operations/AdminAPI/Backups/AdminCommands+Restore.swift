@@ -1,10 +1,8 @@
 import AdminProtocol
 import Commands
-import Configuration
 import GatewayCore
 import Homeserver
 import MultiRaft
-package import Platform
 import Primitives
 
 /// The commands that complete a restore or a recovery.
@@ -20,6 +18,7 @@ extension AdminCommands {
     /// Resumes everything that the restore has paused, and admits the clients last.
     func finishRestore(by caller: AdminCaller) throws -> RestoreStatusResponse {
         let open = try checklist.steps().map(\.step)
+        if open.contains(.clients) { try checklist.checkLoginProviders() }
         if open.contains(.expiry) { _ = try resumeExpiry() }
         for id in try checklist.pausedIntegrations() {
             try waiting { [gateway] in
@@ -34,7 +33,7 @@ extension AdminCommands {
             _ = try submit(.changeGroups(ChangeGroups(changes)), to: .control)
         }
         if open.contains(.clients) {
-            let request = AccessChangeRequest(edit: "remove", networks: ["0.0.0.0/0", "::/0"])
+            let request = AccessChangeRequest(edit: "remove", networks: checklist.addedDenials)
             _ = try changeIPRules(request, by: caller)
         }
         try checklist.close([.losses])
@@ -51,20 +50,5 @@ extension AdminCommands {
         }
         try checklist.close([request.step])
         return try restoreStatus()
-    }
-
-    /// Returns the job that keeps the security settings in the log, and so in the backup.
-    package func settingsJob(_ leadership: Leadership) -> Job {
-        let row = RecordedSettingsRow(configuration.recordedSettings)
-        return Job(
-            "record-settings",
-            every: .seconds(1),
-            on: .leader { leadership.leads(.control) }
-        ) { _ in
-            guard node.featureLevel.recordsSettings,
-                try node.view().reader(.control).recordedSettings() != row
-            else { return }
-            _ = try submit(.recordSettings(RecordSettings(row)), to: .control)
-        }
     }
 }

@@ -1,4 +1,4 @@
-import AdminProtocol
+package import AdminProtocol
 import BackupFormat
 package import BackupService
 package import Configuration
@@ -56,8 +56,26 @@ package final class RestoreChecklist: Sendable {
         }
     }
 
+    /// The networks that the restore has denied, without one that the original denied itself.
+    var addedDenials: [String] {
+        ["0.0.0.0/0", "::/0"].filter { network in notes.withLock { $0.ownDenial != network } }
+    }
+
+    /// Throws if a provider is missing, without which linked accounts can use their old passwords.
+    func checkLoginProviders() throws {
+        let missing = configuration.loginProviders(
+            missingFrom: notes.withLock { $0.originalSettings }
+        )
+        guard !missing.isEmpty else { return }
+        throw AdminFailure.badArgument(
+            "The original server used \(missing.joined(separator: " and ")). Without it, linked "
+                + "accounts can sign in with their old passwords. Configure it, or accept that "
+                + "with `warbler restore dismiss connections`. Then run \(Self.finish)."
+        )
+    }
+
     /// Returns the steps that are open.
-    func steps() throws -> [RestoreStatusResponse.Step] {
+    package func steps() throws -> [RestoreStatusResponse.Step] {
         let (notes, control) = (notes.withLock { $0 }, control)
         var steps: [RestoreStatusResponse.Step] = []
         func add(_ step: RestoreStep, if isOpen: Bool, _ problem: String, _ remedy: String) {
@@ -170,7 +188,8 @@ package final class RestoreChecklist: Sendable {
             let current = notes.withLock { $0 }
             let closed = RestoreNotes(
                 restoredAt: current.restoredAt,
-                formerNodes: current.formerNodes
+                formerNodes: current.formerNodes,
+                ownDenial: current.ownDenial
             )
             // A state that is still being replayed would make open steps look done.
             guard current != closed,

@@ -8,6 +8,8 @@ import Primitives
 
 /// The `--recovery-file` option, with the functions that read and write the recovery file.
 struct RecoveryOption: ParsableArguments {
+    static let defaultPath = "warbler-recovery.txt"
+
     @Option(
         name: .customLong("recovery-file"),
         help: ArgumentHelp(
@@ -18,7 +20,7 @@ struct RecoveryOption: ParsableArguments {
             valueName: "file"
         )
     )
-    var path = "warbler-recovery.txt"
+    var path = Self.defaultPath
 
     func read() throws -> RecoveryFile? {
         let text: String?

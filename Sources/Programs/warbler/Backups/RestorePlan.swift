@@ -21,10 +21,11 @@ struct RestorePlan {
             (source, manifest, warnings, unreadable, resumedTargets) = (chosen, nil, [], [], [])
             return
         }
-        let survey = try TargetSurvey(chosen.map { [$0] } ?? recovery.targets, of: recovery) {
-            try recovery.open($0)
-        }
-        guard let newest = survey.backups.first else {
+        // A source that the file does not list can be an old copy of an attacked target.
+        let isListed = options.asOf == nil && chosen.map(recovery.targets.contains) != false
+        let names = isListed ? recovery.targets : chosen.map { [$0] } ?? recovery.targets
+        let survey = try TargetSurvey(names, of: recovery) { try recovery.open($0) }
+        guard let newest = survey.backups.first(where: { $0.name == chosen ?? $0.name }) else {
             let reasons = survey.failures.map { "\n  \($0.name): \($0.error)" }.joined()
             throw Outcome.fail(
                 "Cannot read a complete backup. Check that the target is mounted or reachable, or "
@@ -32,13 +33,23 @@ struct RestorePlan {
                 Outcome.refused
             )
         }
-        if let conflict = survey.conflict { throw Outcome.fail(conflict, Outcome.refused) }
-        (source, manifest, warnings) = (newest.name, newest.manifest, survey.warnings)
+        if chosen == nil, let conflict = survey.conflict {
+            throw Outcome.fail(conflict, Outcome.refused)
+        }
+        (source, manifest) = (newest.name, newest.manifest)
         unreadable = survey.failures.map(\.name)
-        // A source that the file does not list can be an old copy of an attacked target.
-        let isCurrent =
-            options.asOf == nil && (recovery.targets.isEmpty || recovery.targets.contains(source))
-        resumedTargets = isCurrent ? survey.backups.map(\.name) : []
+        let newer = chosen == nil ? [] : survey.backups(newerThan: newest)
+        warnings =
+            newest.name == survey.backups[0].name && newer.isEmpty
+            ? survey.warnings
+            : newer.map {
+                "Warning: \($0.name) has newer data, up to \(utc($0.manifest.latestClock.wallTime))."
+            }
+        let resumes = newer.isEmpty && (isListed || options.asOf == nil && recovery.targets.isEmpty)
+        let own = survey.backups.filter {
+            chosen == nil || $0.manifest.lineage == newest.manifest.lineage
+        }
+        resumedTargets = resumes ? own.map(\.name) : []
     }
 
     /// Whether the backup contains the public URL and the listener.

@@ -69,7 +69,9 @@ struct RestoreRun: ParsableCommand {
         guard !options.dryRun else { return try setup.run() }
         let cluster = TrialCluster(first: try Installation(directory: configDir), regions: nil)
         setup.source.restoreOptions.isPlanned = true
-        try Installer(cluster.first, server, setup.source).checkRequirements()
+        let installer = try Installer(cluster.first, server, setup.source)
+        try checkNoRestoreIsOpen(in: installer.planned.data.directory, of: cluster.first)
+        try installer.checkRequirements()
         var recovery = try RecoveryOption.parse(["--recovery-file", file]).readExisting()
         recovery.asOf = options.asOf
         let plan = try RestorePlan(recovery, from: from, options)
@@ -88,11 +90,24 @@ struct RestoreRun: ParsableCommand {
         let node = try NodeOptions.parse(["--socket", configuration.adminSocketPath])
         let isResumed = try resumeBackups(plan, at: configuration.adminSocketPath, with: recovery)
         let steps = try node.call(\.restoreStatus).steps.map(\.step)
-        if isResumed, !steps.contains(.losses) { _ = try node.call(\.restoreFinish) }
+        // The checklist below shows what a refusal has left open.
+        if isResumed, !steps.contains(.losses) { _ = try? node.call(\.restoreFinish) }
         SetupSummary(cluster: cluster, configuration: configuration).show(owner: setup.owner)
         if isResumed { try awaitBackup(of: node) }
         Terminal.show("")
         node.showChecklist(try node.call(\.restoreStatus))
+    }
+
+    /// Throws if an earlier run has restored the data, but has not resumed the backups.
+    private func checkNoRestoreIsOpen(in directory: String, of installation: Installation) throws {
+        guard let notes = try? RestoreNotes.read(in: directory), notes.awaitsBackup,
+            DataDirectoryContent(of: directory) == .server
+        else { return }
+        throw SetupError(
+            "This machine was restored at \(utc(notes.restoredAt)), but the restore is not finished. "
+                + "To continue, run `\(installation.setupCommand)`, and then follow `warbler restore "
+                + "status`. To restore again, stop the server and add --data NEW-DIR."
+        )
     }
 
     /// Takes the targets over, and returns whether that has shown that the original has stopped.

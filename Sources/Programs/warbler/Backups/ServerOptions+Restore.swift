@@ -15,14 +15,17 @@ extension ServerOptions {
         if publicURL == nil, !url.isEmpty, listen == nil || NetworkURL(url)?.host != "localhost" {
             options.publicURL = url
         }
-        guard tlsCert == nil, acmeEmail == nil, !behindProxy else { return options }
+        let wasBehindProxy = original["listen.0.behind_proxy"] == "true"
+        guard tlsCert == nil, acmeEmail == nil, wasBehindProxy || !behindProxy else {
+            return options
+        }
         let files = ["listen.0.tls_certificate_file", "listen.0.tls_key_file"].compactMap {
             original[$0]
         }
         // Without its certificate, the listener must not serve plain HTTP at the public address.
         guard files.allSatisfy(Self.serverCanRead) else { return options }
         (options.tlsCert, options.tlsKey) = (files.first, files.last)
-        options.behindProxy = original["listen.0.behind_proxy"] == "true"
+        options.behindProxy = wasBehindProxy
         if listen == nil, let host = original["listen.0.address"],
             let port = original["listen.0.port"].flatMap({ Int($0) }), port > 0,
             PortProbe.problem(with: host, port: port) == nil

@@ -103,11 +103,11 @@ struct DataSource: ParsableArguments {
                 "The setup stopped because of the error above. The configuration is unchanged."
             )
         }
-        Terminal.show(
-            restore != nil
-                ? Self.report(result, name: name)
-                : "This machine has joined the cluster of \(name)."
-        )
+        if restore == nil {
+            Terminal.show("This machine has joined the cluster of \(name).")
+        } else if !restoreOptions.dryRun || !restoreOptions.isPlanned {
+            Terminal.show(Self.report(result, name: name))
+        }
         func settings(_ key: String) -> Settings {
             Settings((result[key]?.members ?? []).map { ($0.key, $0.value.string ?? "") }) { $1 }
         }

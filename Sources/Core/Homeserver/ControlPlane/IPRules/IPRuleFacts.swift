@@ -1,3 +1,5 @@
+import Primitives
+
 extension IPRulesChanged {
     package var restoreRule: RestoreRule { .narrowIPRules(self) }
 
@@ -34,11 +36,15 @@ struct RestoredIPRules: Sendable {
     mutating func recordLater(_ change: IPRulesChanged) { latest[change.list.scope] = change.list }
 
     /// Adds all addresses to the denylist of the scope that applies to every request.
-    mutating func denyAll() {
+    ///
+    /// - Returns: The networks of all IPv4 or all IPv6 addresses that the list already contained.
+    mutating func denyAll() -> [IPNetwork] {
         let scope = IPRuleScope()
+        let denied = [atRestorePoint[scope], latest[scope]].flatMap { $0?.denied.all ?? [] }
         latest[scope] = (latest[scope] ?? IPRuleSet(scope)).narrowed(
             by: IPRuleSet(scope, denied: .everything)
         )
+        return Networks.everything.all.filter(denied.contains)
     }
 
     var facts: [Fact] {

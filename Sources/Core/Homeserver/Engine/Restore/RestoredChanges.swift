@@ -520,7 +520,10 @@ package struct RestoredChanges {
     }
 
     /// Makes the server refuse all clients until an administrator changes the IP rules.
-    package mutating func denyAllAddresses() { ipRules.denyAll() }
+    ///
+    /// - Returns: The networks of all IPv4 or all IPv6 addresses that the original denied itself.
+    @discardableResult
+    package mutating func denyAllAddresses() -> [IPNetwork] { ipRules.denyAll() }
 
     private func pendingLockFacts(of queue: PartitionID) -> [Fact] {
         queuedLocks[queue, default: []].subtracting(receivedLocks).sorted { $0.time < $1.time }
