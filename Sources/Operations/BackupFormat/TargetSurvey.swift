@@ -63,9 +63,11 @@ package struct TargetSurvey: Sendable {
 
     /// Returns the backups that have changes from after the end of `backup`.
     package func backups(newerThan backup: Backup) -> [Backup] {
-        let equals = current.contains(backup.name) ? current : []
+        let own = backup.manifest
         return backups.filter {
-            $0.manifest.latestClock > backup.manifest.latestClock && !equals.contains($0.name)
+            $0.manifest.lineage == own.lineage
+                ? $0.manifest.ends.contains { $0.value > own.ends[$0.key] ?? .zero }
+                : $0.manifest.latestClock > own.latestClock
         }
     }
 

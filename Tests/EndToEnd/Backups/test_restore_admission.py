@@ -81,7 +81,8 @@ def test_own_denial_of_all_ipv4_addresses_outlasts_the_restore(context):
 
 def test_chosen_source_resumes_every_target_and_keeps_the_port(context):
     original = _Original(context, 2)
-    _lose(original.node)
+    _back_up(original.node)
+    original.node.stop()
     done = original.machine.run(*original.restoring("--from", original.targets[1]))
     assert done.returncode == 0 and "Nothing is left to do" in done.stdout, done
     assert sorted(_targets(original.machine)) == original.targets
