@@ -195,11 +195,19 @@ extension BackupTarget {
         keeping memoryMax: Int
     ) throws -> (contents: BackupObjectContents, isComplete: Bool) {
         var reasons: [String] = []
+        func attempt(_ name: String) throws -> (contents: BackupObjectContents, isComplete: Bool) {
+            try classifyingErrors(of: name) {
+                let file = try open(object, named: name, bytesMax: bytesMax)
+                return try read(object, file, with: credentials, keeping: memoryMax)
+            }
+        }
         for name in object.names {
             do {
-                return try classifyingErrors(of: name) {
-                    let file = try open(object, named: name, bytesMax: bytesMax)
-                    return try read(object, file, with: credentials, keeping: memoryMax)
+                do { return try attempt(name) } catch ArchiveError.corrupt
+                    where name == object.name && downloads?.discard(object) == true
+                {
+                    // Only the cached copy may be damaged.
+                    return try attempt(name)
                 }
             } catch ArchiveError.corrupt(let reason) { reasons.append(reason) }
         }

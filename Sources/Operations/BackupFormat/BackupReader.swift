@@ -333,12 +333,7 @@ package struct BackupReader: RestoreSource {
 
     func get(_ object: BackupObject) throws -> BackupObjectContents {
         do {
-            do {
-                return try target.read(object, with: credentials)
-            } catch ArchiveError.corrupt where target.downloads?.discard(object) == true {
-                // Only the cached copy may be damaged.
-                return try target.read(object, with: credentials)
-            }
+            return try target.read(object, with: credentials)
         } catch ArchiveError.corrupt(let reason) {
             throw DamagedObject(object: object, description: reason)
         }

@@ -15,6 +15,7 @@ from harness.backups import (
     stored_files,
     verify_backup,
     wait_for_backup,
+    wait_for_drill,
     without_parity,
 )
 from harness.cluster import Cluster
@@ -176,6 +177,8 @@ def test_copies_of_a_key_set_repair_each_other_and_expire_together(context):
 def test_backup_on_an_rclone_remote_repairs_itself(context):
     serve_webdav(context, context.scratch)
     server = Server(context, context.node(settings=_settings(backup_check_seconds=1)).start(), "away:target")
+    # The first drill would repair an uploaded file before the check has counted it.
+    wait_for_drill(server.node, "passed")
     for kind, damage in (("log", _corrupt), ("media", _corrupt), ("base", _delete), ("keys", _delete)):
         messages = server.send()
         found = server.check()["damaged_files_found"]

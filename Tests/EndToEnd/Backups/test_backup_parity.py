@@ -296,7 +296,7 @@ def test_parity_is_deleted_with_expired_objects_and_purged_files(context):
     doomed = server.objects("base") + server.objects("media")
     doomed += [_parity(file) for file in doomed]
     assert all(file.exists() for file in doomed)
-    server.node.cli("backup", "keep", "1")
+    server.node.cli("backup", "keep", "1", "--yes")
     server.node.cli("media", "purge", f"mxc://{next(iter(server.files))}", "--yes")
 
     def remaining():

@@ -175,6 +175,9 @@ def _access(history, node, rooms):
         if cli_json(node, "user", "show", user.user)["role"] == "moderator":
             access.add((user.user, None, "moderate"))
         with user.clone(node.port) as client:
+            # The server delays each refusal of a locked account.
+            if _attempt(client.get, f"{V3}/joined_rooms") is None:
+                continue
             for room in rooms:
                 access |= {(user.user, room, right) for right in _rights(history, client, room)}
     with history.anna.clone(node.port) as anna:

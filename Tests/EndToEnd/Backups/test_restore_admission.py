@@ -12,6 +12,7 @@ from harness.matrix import Client
 from harness.node import binary, free_port
 from harness.providers import provider_settings
 from harness.refusals import refusal
+from harness.remote_cli import PUBLIC
 
 pytestmark = pytest.mark.timeout(300)
 SMALL = {"partitions": {"count": 2}, "testing": {"backup_retry_seconds": 1}}
@@ -58,7 +59,7 @@ def _targets(server):
 
 @pytest.mark.parametrize("options", [(), ("--keep-sessions",)], ids=["signed out", "with sessions"])
 def test_old_password_of_a_linked_account_stays_unusable_without_its_provider(context, options):
-    original = _Original(context, **provider_settings(f"http://127.0.0.1:{free_port()}"))
+    original = _Original(context, server=PUBLIC, **provider_settings(f"http://127.0.0.1:{free_port()}"))
     original.node.cli("user", "link", "anna", "company", "dwho")
     assert refusal(Client.login, original.node.port, "anna").status == 403
     _lose(original.node)

@@ -29,7 +29,7 @@ package final class FileRestorer: Sendable {
     /// The state of the download from one list of sources.
     private final class Session: Sendable {
         /// The opened sources, or nil before the first use and after a failed pass.
-        let opened = Shared<[Result<BackupTarget, any Error>]?>(nil)
+        let opened = Shared<[Result<OpenSource, any Error>]?>(nil)
         /// The files that are missing or corrupt in all sources.
         let absent = Shared<Set<Digest>>([])
         let error = Shared<String?>(nil)
@@ -42,6 +42,8 @@ package final class FileRestorer: Sendable {
 
         deinit { pool.stop() }
     }
+
+    private typealias OpenSource = (name: String, target: BackupTarget)
 
     private let source: SnapshotSource
     private let replicator: BlobReplicator
@@ -134,24 +136,25 @@ package final class FileRestorer: Sendable {
         } catch { throw ArchiveError.unreachable("cannot read \(entry.target): \(error)") }
     }
 
-    private func openAll() throws -> [Result<BackupTarget, any Error>] {
+    private func openAll() throws -> [Result<OpenSource, any Error>] {
         let keys = try source.backupKeys
         let sources = try FileSources.read(in: source.directory, with: keys)
         let plans = try source.node.view().reader(.control).backupPlans()
         return try ParallelTransfers.map(sources.targets) { [self] entry in
-            Result<BackupTarget, any Error> {
-                do { return try open(entry, asOf: sources.asOf) } catch {
+            Result<OpenSource, any Error> {
+                do { return (entry.target, try open(entry, asOf: sources.asOf)) } catch {
                     // `warbler backup start` may have supplied newer credentials.
                     guard let plan = plans.first(where: { $0.target == entry.target })?.plan,
                         case let access = try keys.open(access: plan.access), access != entry.access
                     else { throw error }
-                    return try open(.init(target: entry.target, access: access), asOf: sources.asOf)
+                    let renewed = FetchFilesRequest.Source(target: entry.target, access: access)
+                    return (entry.target, try open(renewed, asOf: sources.asOf))
                 }
             }
         }
     }
 
-    private func targets(of current: Session) -> [Result<BackupTarget, any Error>] {
+    private func targets(of current: Session) -> [Result<OpenSource, any Error>] {
         current.opened.withLock { opened in
             do { opened = try opened ?? openAll() } catch { return [.failure(error)] }
             return opened ?? []
@@ -212,11 +215,15 @@ package final class FileRestorer: Sendable {
         var failure: (any Error)?
         for target in targets(of: current) {
             do {
-                let opened = try target.get()
-                let isCopied = try opened.confirmingAbsence {
-                    try opened.copy(blob, bytes: bytes, to: source.media)
+                let (name, opened) = try target.get()
+                do {
+                    let isCopied = try opened.confirmingAbsence {
+                        try opened.copy(blob, bytes: bytes, to: source.media)
+                    }
+                    guard isCopied else { continue }
+                } catch let error as StorageError {
+                    throw ArchiveError.unreachable("cannot read \(name): \(error)")
                 }
-                guard isCopied else { continue }
                 current.error.withLock { $0 = nil }
                 current.pass.withLock { $0.count += 1 }
                 return true
