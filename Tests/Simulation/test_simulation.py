@@ -158,7 +158,7 @@ def test_healthy_majority_makes_progress_beside_slow_nodes(offset, seeds):
 
 
 @pytest.mark.timeout(900)
-@pytest.mark.parametrize(("offset", "seeds"), [pytest.param(0, 2, marks=pytest.mark.ci), (2, 100)])
+@pytest.mark.parametrize(("offset", "seeds"), [pytest.param(0, 2, marks=pytest.mark.ci), *_sweep(2, 25, 8)])
 def test_simulated_replicas_with_changed_rows_are_repaired(offset, seeds):
     run = _simulate("--seed", int(os.environ.get("WARBLER_SEED", 1)) + offset, "--seeds", seeds, "--changed-rows")
     assert run.returncode == 0, _tail(run, 60)

@@ -9,7 +9,7 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 
 from harness import media
-from harness.backups import backup_status, restore, wait_for_backup, wait_for_files, without_parity
+from harness.backups import backup_status, parity_of, restore, wait_for_backup, wait_for_files, without_parity
 from harness.cluster import Cluster
 from harness.defaults import FEW
 from harness.eventually import eventually
@@ -198,8 +198,9 @@ def test_files_come_from_any_target_and_their_source_can_be_replaced(context):
     intact = old.in_target(remotes[0], lost).read_bytes()
     for remote, place in zip(remotes, (first, second), strict=True):
         for damaged in (place, lost):
-            path = without_parity(old.in_target(remote, damaged))
-            path.write_bytes(bytes(path.stat().st_size))
+            # The WebDAV server would keep listing a deleted parity file, and fail to send it.
+            for path in (old.in_target(remote, damaged), parity_of(old.in_target(remote, damaged))):
+                path.write_bytes(bytes(path.stat().st_size))
     new, option = old.restored(context.node("new", settings=SETTINGS)), ["--recovery-file", str(old.key)]
     with remotes[1].proxy.outage():
         assert remotes[1].target in _wait_for_error(new.start())

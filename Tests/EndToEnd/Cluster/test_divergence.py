@@ -148,6 +148,7 @@ def test_wrong_row_of_the_key_partition_is_not_served_ten_seconds_after_its_entr
     scene = Scene(context, has_default_snapshots=True)
     a, b, c = scene.nodes
     event = scene.anna.send(scene.room, "first", "needle")
+    Client.register(a.port, "bert")
     scene.forge(c, "roomKey", "1", "--room", scene.room)
     # A leader would replicate what it reads from the wrong row.
     scene.lead_from(a)
@@ -156,8 +157,8 @@ def test_wrong_row_of_the_key_partition_is_not_served_ten_seconds_after_its_entr
         return "needle" in json.dumps(_served(scene, c, scene.anna.room_path(scene.room, f"event/{event}")))
 
     assert not is_readable()
-    # The rotation re-wraps each key that is not destroyed.
-    a.cli("keys", "rotate", "--cluster")
+    # An erasure re-wraps each key that is not destroyed.
+    a.cli("user", "deactivate", "bert", "--erase", "--yes")
     eventually(is_readable, "the node serves the majority's key", 10)
     assert (c.data / "divergence-keys-discarded").exists()
     scene.await_equal_rows()
