@@ -144,7 +144,7 @@ def test_restore_pauses_expiry_and_ignores_later_changes_of_the_policy(context):
     refused = new.cli("retention", "resume", input="no\n", check=False)
     assert refused.returncode != 0 and "older than 90 days" in refused.stderr, refused.stderr
     assert cli_json(new, "retention", "status")["paused"]
-    assert "the expiry of messages" in new.cli("status", check=False).stdout
+    assert "The expiry of messages" in new.cli("status", check=False).stdout
     assert not cli_json(new, "retention", "resume", "--yes")["paused"]
     wait_for_expiry(anna, short)
     assert message_bodies(anna, room) == {"wanted"}
