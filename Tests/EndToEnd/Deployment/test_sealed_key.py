@@ -13,6 +13,19 @@ pytestmark = pytest.mark.timeout(600)
 
 KEY = "/etc/warbler/root.key"
 RECOVERY_FILE = "/etc/warbler/warbler-recovery.txt"
+#: Runs systemd-creds, and then frees its sessions and objects with TPM2_FlushContext. For a real TPM, the kernel's
+#: resource manager does that.
+WITH_RESOURCE_MANAGER = r"""#!/usr/bin/perl
+use IO::Socket::UNIX;
+my $status = system("/usr/bin/systemd-creds.real", @ARGV);
+my ($path) = $ENV{SYSTEMD_TPM2_DEVICE} =~ /path=(.*)/;
+for my $handle (map { ($_, $_ + 1, $_ + 2) } 0x02000000, 0x03000000, 0x80000000) {
+    my $tpm = IO::Socket::UNIX->new(Peer => $path) or last;
+    syswrite($tpm, pack("nNNN", 0x8001, 14, 0x165, $handle));
+    sysread($tpm, my $response, 10);
+}
+exit($status ? 1 : 0);
+"""
 
 
 def _start_tpm(context, name):
@@ -35,6 +48,9 @@ def _boot(context, boot, packages, systemd):
     machine = boot(systemd=systemd, binds={packages: "/packages", context.scratch / "tpm": "/tpm"})
     for library in libraries.glob("libtss2-*"):
         shutil.copy(library, machine.path("/usr/lib") / libraries.name)
+    creds = machine.path("/usr/bin/systemd-creds")
+    shutil.copy(creds, creds.with_suffix(".real"))
+    creds.write_text(WITH_RESOURCE_MANAGER)
     machine.shell("dpkg -i /packages/*.deb")
     return machine
 
