@@ -69,7 +69,18 @@ extension ReadView {
         _ kind: CredentialKind,
         of userID: UserID
     ) throws(MatrixError) -> [ExpiringName] {
-        try mappingErrors { try home(of: userID).credentialHashes(kind, of: userID) }
+        try mappingErrors {
+            var partitions = [home(of: userID).partition]
+            // The hash of an invitation stays where the name was before the account got its region.
+            let hashed = store.map.hashPartition(of: userID)
+            if kind == .accountLink, partitions != [hashed] { partitions.insert(hashed, at: 0) }
+            return try partitions.flatMap { try reader($0).credentialHashes(kind, of: userID) }
+        }
+    }
+
+    /// Returns the result of `StateReader.boundDevices` for a partition.
+    package func boundDevices(in partition: PartitionID) throws -> [DeviceBound] {
+        try reader(partition).boundDevices()
     }
 
     /// Returns all accounts, sorted by user ID.

@@ -204,11 +204,10 @@ extension AccountCall {
         hash: String
     ) async throws {
         let (user, id) = (link.userID, CommandID.invitation(link.passwordVersion, of: link.userID))
-        // The hash of the link stays in the partition that the name has before its placement.
-        guard try await self.link(text) != nil else { throw PageError.linkExpired }
-        // A revocation that follows the next check must find the account's final partition.
+        // A revocation that follows the check must find the account's final partition.
         _ = try await gateway.placeAccount(user, in: link.region)
-        guard let invitation = try await gateway.reading.latestAccess().invitation(of: user),
+        guard try await self.link(text) != nil,
+            let invitation = try gateway.reading.localAccess().invitation(of: user),
             invitation.serial == link.passwordVersion
         else { throw PageError.linkExpired }
         let creation = CreateAccount(
