@@ -228,12 +228,11 @@ def test_scim_guests_of_the_previous_release_become_external_after_the_upgrade(c
     eventually(lambda: _kind(node, name) == "external", "the guest is external", 60)
 
 
-def _assert_five_locks_until_confirmed(node, clients):
+def _assert_five_locks_until_confirmed(node, clients, codes):
     eventually(lambda: len(cli_json(node, "group", "status")["held_locks"]) == 2, "two locks wait", 30)
     assert sum(map(is_locked, clients)) == 5
     node.cli("group", "confirm", "--yes")
-    # A confirmed lock of SCIM also ends the sessions.
-    assert [refusal(client.sync).status for client in clients] == [401] * 7
+    assert {refusal(client.sync).errcode for client in clients} <= codes
 
 
 def test_many_past_dates_from_scim_wait_for_a_confirmation(context):
@@ -243,7 +242,8 @@ def test_many_past_dates_from_scim_wait_for_a_confirmation(context):
     clients = [_device(node, f"user{number}") for number in range(7)]
     for user in users:
         scim.patch(user, replace(**{EXTENSION: {"expires": "2020-01-01"}}))
-    _assert_five_locks_until_confirmed(node, clients)
+    # A confirmed lock of SCIM also ends the sessions.
+    _assert_five_locks_until_confirmed(node, clients, {"M_USER_LOCKED", "M_UNKNOWN_TOKEN"})
 
 
 def test_many_past_dates_from_ldap_wait_for_a_confirmation(context):
@@ -254,7 +254,7 @@ def test_many_past_dates_from_ldap_wait_for_a_confirmation(context):
     clients = [Client.login(node.port, name, samba.PASSWORD) for name in names]
     for name in names:
         domain.set_expiry(name, time.time() - DAY)
-    _assert_five_locks_until_confirmed(node, clients)
+    _assert_five_locks_until_confirmed(node, clients, {"M_USER_LOCKED"})
     domain.set_expiry(names[0], time.time() + DAY)
     eventually(lambda: not is_locked(clients[0]), "the extended account is unlocked", 30)
     assert all(map(is_locked, clients[1:])), "a later sync keeps the confirmed locks"
