@@ -24,7 +24,7 @@ extension CommandClient {
         in partition: PartitionID
     ) async throws(MatrixError) -> Command {
         let mentions = mentions(in: command.action)
-        guard !mentions.isEmpty, reading.indexesFiles else { return command }
+        guard !mentions.isEmpty, node.featureLevel.indexesFiles else { return command }
         guard mentions.count <= Self.referencesMax else {
             throw .tooLarge("A request must not refer to more than \(Self.referencesMax) files")
         }

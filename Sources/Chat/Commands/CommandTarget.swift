@@ -7,6 +7,8 @@ package import Projections
 /// The node to which a `CommandClient` submits commands, independent of the type of its state store.
 package protocol CommandTarget: Sendable {
     var map: PartitionMap { get }
+    /// The cluster's feature level, as far as this node knows.
+    var featureLevel: FeatureLevel { get }
     /// The partitions that store accounts and their files.
     var accountPartitions: [PartitionID] { get }
     /// Returns the partition of an account, a room or an alias.

@@ -25,7 +25,7 @@ package struct FileIndexer: Sendable {
     package var job: Job { Job("file-references", every: .seconds(1), work: step) }
 
     private func step(_ run: JobRun) {
-        guard reading.indexesFiles else { return }
+        guard commands.node.featureLevel.indexesFiles else { return }
         let led = leadership.partitions.filter(reading.map.isData)
         for partition in led { run.attempt { try search(partition, run) } }
         for partition in led { run.attempt { try settle(partition, run) } }

@@ -45,6 +45,8 @@ package final class ReadService: Sendable {
     let roomAccessCache: RoomAccessCache
     /// The replacements of upgraded rooms whose tombstones no longer name them.
     let unnamedUpgrades = Mutex(GenerationalCache<RoomID, RoomID>(max: 20_000))
+    /// The context of old files, which only events from before the index of references affect.
+    let uploadContexts = Mutex(GenerationalCache<MediaID, UploadContext>(max: 20_000))
     let syncMemory: SyncMemory
     private let makeStoreView: @Sendable () -> StoreView
     let barrier: Barrier

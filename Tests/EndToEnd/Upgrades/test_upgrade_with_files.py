@@ -65,11 +65,12 @@ class Company:
         post_uri(anna, private, forwarded)
         post_uri(bert, other, forwarded)
 
-        # A known issue: without the uploader's message, the file looks like one of an encrypted room.
-        copy = self._upload("forwarded, then deleted at its origin", "anna", *NAMES)
+        copy = self._upload("forwarded, then deleted at its origin", "anna", "anna", "bert", "carl")
         original = post_uri(anna, private, copy)
         post_uri(bert, other, copy)
         redact(anna, private, original)
+
+        redact(carl, other, post_uri(carl, other, self._upload("deleted", "carl", "carl")))
 
         # Carl is not in the uploader's room, but 0.10.0 has shown the file to the members of his room.
         pasted = self._upload("sent by a user who knew only the URI", "anna", "anna", "bert", "carl", "dora")
@@ -87,11 +88,12 @@ class Company:
         owner, avatar = self.users[avatar_owner], self._upload(f"avatar of {avatar_owner}", avatar_owner, *NAMES)
         owner.put(f"{API}/profile/{owner.user}/avatar_url", {"avatar_url": avatar})
 
-        # The server cannot see the reference in an encrypted message. Its file is ciphertext.
-        self._upload("encrypted attachment", "anna", *NAMES)
+        # The server cannot see the reference in an encrypted message. Unlike Bert, Anna has just deleted a message.
         encrypted = self._room("anna", "bert", initial_state=[ENCRYPTED])
         ciphertext = {"algorithm": "m.megolm.v1.aes-sha2", "ciphertext": "x"}
-        anna.put(anna.room_path(encrypted, f"send/m.room.encrypted/{next(_sizes)}"), ciphertext)
+        for name, readers in ("bert", NAMES), ("anna", ("anna", "bert")):
+            self._upload(f"plain file of {name} in an encrypted message", name, *readers)
+            self.users[name].put(anna.room_path(encrypted, f"send/m.room.encrypted/{next(_sizes)}"), ciphertext)
 
     def assert_readers_open(self, files, node):
         for name, user in self.users.items():
@@ -177,9 +179,9 @@ def test_members_open_all_attachments_during_and_after_the_upgrade_and_outsiders
     traffic.finish([b.port, c.port], allow_failures=True)
 
     old_files = company.files
-    # A refusal waits for all partitions, so each of the many exchanged files is checked on one node.
+    # A refusal waits for all partitions, so the refusals of each exchanged file are checked on one node.
     for number, node in enumerate(nodes):
+        company.assert_readers_open(old_files + exchanged, node)
         company.files = old_files + exchanged[number :: len(nodes)]
-        company.assert_readers_open(company.files, node)
         assert company.leaks(node) == []
     context.note(f"{len(old_files) + len(exchanged)} files; {traffic.summary()}")

@@ -528,6 +528,6 @@ struct GoldenRowTests {
             "01\(hex)0440613a74\(GoldenFileReferences.mentionHex)"
         )
         try check(FileListingRow(partitions: [PartitionID(3)]), "01010003")
-        try check(FileIndexProgressRow(.complete), "0103")
+        try check(FileIndexProgressRow(progress: .complete, start: LogIndex(7)), "010307")
     }
 }

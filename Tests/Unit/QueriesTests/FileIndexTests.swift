@@ -4,6 +4,7 @@ import MatrixModel
 import Primitives
 import Projections
 import Queries
+import Synchronization
 import TestLiterals
 import Testing
 
@@ -72,6 +73,66 @@ struct FileIndexTests {
         #expect(steps.joined().count == 2_501)
         #expect(Set(steps.joined().map(\.referrer)).count == 2_501)
         #expect(steps.allSatisfy { $0.count <= 1_000 })
+    }
+
+    /// Stores a photo of Alice, 20 minutes after all earlier events.
+    private func upload(_ number: UInt8) -> MediaID {
+        let random = [UInt8](repeating: number, count: MediaID.randomCount)
+        let id = MediaID(in: home, random: random)
+        let time = world.clock.withLock {
+            $0 = $0.adding(milliseconds: 1_200_000)
+            return $0.subtracting(milliseconds: 2_000)
+        }
+        let details = MediaDetails(key: random + random, type: "image/png", name: "a.png")
+        let file = MediaStored(
+            userID: alice,
+            mediaID: id.text,
+            storedAt: time,
+            blob: .zero,
+            size: 1,
+            sealed: world.seal(details.withVersion(), .media(alice, id.text), of: alice)
+        )
+        world.apply([.mediaStored(file)], in: home)
+        return id
+    }
+
+    private func readers(of id: MediaID) async throws -> [UserID] {
+        var found: [UserID] = []
+        for user in [alice, bob, "@carl:t"]
+        where try await world.service.mediaRow(id, downloadedBy: FileReader(user)) != nil {
+            found.append(user)
+        }
+        return found
+    }
+
+    @Test("A file whose message ended before the search is restricted, and other files stay open")
+    func lostMessages() async throws {
+        let expired = upload(2)
+        let position = world.nextPosition(of: room)
+        world.send(room, alice, "photo")
+        let expiry = EventsExpired(roomID: room, positions: [position], end: position.next)
+        world.apply([.eventsExpired(expiry)], in: world.map.partition(of: room))
+        world.send(room, bob, "thanks")
+        let deleted = upload(3)
+        world.redact(room, alice, world.send(room, alice, "photo"))
+        let unsent = upload(4)
+        world.redact(room, bob, world.send(room, bob, "typo"))
+        let ofBot = upload(5)
+        world.append(world.draft(room, alice, "m.room.encrypted", "{}"), to: room)
+        world.redact(room, alice, world.send(room, alice, "typo"))
+        for partition in world.map.all { _ = try await search(partition) }
+        let new = upload(6)
+        world.redact(room, alice, world.send(room, alice, "typo"))
+
+        #expect(try await readers(of: expired) == [alice])
+        #expect(try await readers(of: deleted) == [alice])
+        #expect(try await readers(of: ofBot) == [alice, bob])
+        for open in [unsent, new] { #expect(try await readers(of: open).count == 3) }
+        let forward = (
+            bob, FileMention(mediaID: deleted.text, use: .attachment), FileReferrer?.none
+        )
+        let verdicts = try await world.service.verdicts(on: [forward], in: home, for: nil)
+        #expect(verdicts[0].standing == .refused)
     }
 
     @Test("A member's download reads as many rows with thousands of references as with one")

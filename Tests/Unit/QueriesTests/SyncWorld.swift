@@ -224,9 +224,13 @@ final class SyncWorld: @unchecked Sendable {
     }
 
     func seal(_ text: String, _ binding: ItemBinding, of user: UserID) -> [UInt8] {
+        seal(Array(text.utf8), binding, of: user)
+    }
+
+    func seal(_ bytes: [UInt8], _ binding: ItemBinding, of user: UserID) -> [UInt8] {
         let id = userKeys[user]!
         return ItemSealer.seal(
-            Array(text.utf8),
+            bytes,
             for: binding,
             with: UserKey(id: KeyID(id), secret: secret(id)),
             salt: [UInt8](repeating: 9, count: 16)

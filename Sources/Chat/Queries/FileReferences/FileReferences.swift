@@ -36,17 +36,30 @@ struct FileReferences {
     func allow(_ reader: FileReader, judgesUnchecked: Bool = true) throws -> Bool {
         var (isAttached, isAllowed) = (false, false)
         var visibility = ReferrerVisibility(reader, view)
-        try visit { reference, rows in
+        func grants(_ reference: FileReferenceRow, _ rows: StateReader) throws -> Bool {
             let referrer = reference.referrer
+            return try (reader.userID == uploader || visibility.includes(referrer))
+                && isLive(referrer)
+                && (reference.standing.counts || isPermitted(uncheckedFrom: referrer, rows))
+        }
+        // The rooms that the reader has never been in rarely give access, so they come last.
+        var foreign: [(FileReferenceRow, StateReader)] = []
+        try visit { reference, rows in
             if reference.standing == .attached { isAttached = true }
-            guard reference.standing.counts || judgesUnchecked && reference.standing == .unchecked,
-                try reader.userID == uploader || visibility.includes(referrer),
-                try isLive(referrer)
+            guard reference.standing.counts || judgesUnchecked && reference.standing == .unchecked
             else { return true }
-            isAllowed = try reference.standing.counts || isPermitted(uncheckedFrom: referrer, rows)
+            if try reader.userID != uploader && visibility.isForeign(reference.referrer) {
+                foreign.append((reference, rows))
+            } else {
+                isAllowed = try grants(reference, rows)
+            }
             return !isAllowed
         }
-        return isAllowed || !isAttached
+        if try isAllowed || foreign.contains(where: grants) { return true }
+        guard !isAttached else { return false }
+        guard reader.userID != uploader, let context = try uploadContext(), context.hasLostMessage
+        else { return true }
+        return try context.encrypted.contains { try visibility.includes($0) && isLive($0) }
     }
 
     private func isPermitted(

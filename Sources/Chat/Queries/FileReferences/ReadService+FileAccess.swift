@@ -51,7 +51,9 @@ extension ReadService {
                 continue
             }
             guard let row else { return nil }
-            guard !listed.isEmpty else { return (row, true) }
+            guard try !listed.isEmpty || mappingErrors({ try view.predatesIndex(id, row) }) else {
+                return (row, true)
+            }
             func allow(_ view: ReadView, _ partitions: [PartitionID]) throws -> Bool {
                 try mappingErrors {
                     try FileReferences(
@@ -71,11 +73,6 @@ extension ReadService {
             let all = try await latestOfAll(.confirmedIfReachable)
             return (row, try allow(all, all.served))
         }
-    }
-
-    /// Whether the local replica of the control partition has a feature level with the index.
-    package var indexesFiles: Bool {
-        (try? view().reader(.control).featureLevel().indexesFiles) == true
     }
 
     /// Decides the standing of new or unsettled references. A reference stays unsettled if its file
@@ -103,16 +100,18 @@ extension ReadService {
             let known = FileReferences(id: id, uploader: row.userID, view: view, partitions: [])
             let listed = try view.reader(home).fileListing(id.text)
             let isOwn = try known.isOwn(file, of: author)
-            if !isOwn, !listed.isEmpty, file.standing != .accepted,
+            if !isOwn, file.standing != .accepted,
+                try !listed.isEmpty || view.predatesIndex(id, row),
                 try !known.isRepeated(by: author, referrer),
                 try await access(to: id, in: home, by: FileReader(author))?.isAllowed != true
             {
                 verdicts.append(FileVerdict(standing: .refused))
                 continue
             }
+            // The URI of ciphertext in a text must not take the file from its message's readers.
             let isAttachment =
                 try view.isAttachment(file, of: author)
-                && !(file.use == .text && mayBeCiphertext(id, row, in: view))
+                && !(file.use == .text && view.mayBeCiphertext(id, row))
             let needsListing = (isAttachment || !listed.isEmpty) && !listed.contains(target)
             verdicts.append(
                 FileVerdict(
@@ -123,15 +122,6 @@ extension ReadService {
             )
         }
         return verdicts
-    }
-
-    /// Returns whether a file can be the attachment of an end-to-end encrypted message, which clients
-    /// upload without a type and a name. Its URI in a text must not take it from that message's readers.
-    private func mayBeCiphertext(_ id: MediaID, _ row: MediaRow, in view: ReadView) throws -> Bool {
-        guard let file = try media(id, row), file.type == "application/octet-stream",
-            file.name.isEmpty
-        else { return false }
-        return try !view.home(of: row.userID).publishedKeys(of: row.userID).isEmpty
     }
 
     /// Returns the partitions of the files that exist, and a view of these files and of the authors.

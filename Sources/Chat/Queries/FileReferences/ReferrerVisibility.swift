@@ -29,8 +29,19 @@ struct ReferrerVisibility {
     private let view: ReadView
     /// The access to the room of the previous event.
     private var access: RoomAccess?
+    private var lastRoom: (id: RoomID, isForeign: Bool)?
 
     init(_ reader: FileReader, _ view: ReadView) { (self.reader, self.view) = (reader, view) }
+
+    /// Returns whether content is in a room in which the reader has never had a membership.
+    mutating func isForeign(_ referrer: FileReferrer) throws -> Bool {
+        guard let roomID = referrer.event?.roomID else { return false }
+        if lastRoom?.id != roomID {
+            let user = reader.userID
+            lastRoom = (roomID, try view.home(of: user).membership(user, roomID) == nil)
+        }
+        return lastRoom?.isForeign == true
+    }
 
     mutating func includes(_ referrer: FileReferrer) throws -> Bool {
         switch referrer {

@@ -51,7 +51,9 @@ extension FileIndexAdvanced {
     package var restoreRule: RestoreRule { .undo }
 
     package func apply(into rows: inout Projector, at place: FactPosition) throws {
-        rows.put(rows.keys.fileIndexProgress, FileIndexProgressRow(progress))
+        let key = rows.keys.fileIndexProgress
+        let start = try rows[key]?.start ?? place.index
+        rows.put(key, FileIndexProgressRow(progress: progress, start: start))
     }
 }
 

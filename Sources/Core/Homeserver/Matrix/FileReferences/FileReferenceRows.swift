@@ -82,4 +82,9 @@ extension StateReader {
     package func fileIndexProgress() throws -> FileIndexProgress? {
         try self[keys.fileIndexProgress]?.progress
     }
+
+    /// Returns the index at which the search for old references began, or zero if there was none.
+    package func fileIndexStart() throws -> LogIndex {
+        try self[keys.fileIndexProgress]?.start ?? .zero
+    }
 }
