@@ -229,7 +229,7 @@ struct ReplicaSchedulerTests {
             let output = try world.run([SchedulerFixture.receipt(user, token: UInt64(user) + 1)])
             #expect(output.succeeded.isEmpty && output.log == nil)
         }
-        #expect(try world.run([.tick]).log == nil)
+        #expect(try world.run([.tick, .tick]).log == nil)
         #expect(try world.run([.tick]).log?.entries == 1, "the window is over")
         #expect(try world.run().succeeded.isEmpty, "not before the disk has it")
         #expect(Set(try world.sync().succeeded) == Set(2...101))

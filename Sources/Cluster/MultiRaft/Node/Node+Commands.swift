@@ -29,9 +29,7 @@ extension Node {
     ) {
         submit(done) {
             let item = SchedulerItem.input(.command(partition, command, after: $0, token: $1))
-            // No client waits for the deletion of delivered to-device messages.
-            if case .acknowledgeToDevice = command.action { return scheduler.submitLazily(item) }
-            return scheduler.inbox.put(item)
+            return command.action.mayWait ? scheduler.submitLazily(item) : scheduler.inbox.put(item)
         }
     }
 

@@ -50,6 +50,6 @@ package struct SchedulerLoad: Sendable {
     /// threads need several times the scheduler's time for the same writes.
     package var isBusy: Bool { busyPercent >= Self.busyPercentMin }
 
-    /// Whether the next write is so near that a write without urgency should wait to join it.
+    /// Whether writes are so frequent that background work should yield to them.
     package var writesFrequently: Bool { writesPerSecond >= Self.frequentWritesPerSecond }
 }

@@ -66,6 +66,8 @@ final class SchedulerLoop<Store: KeyValueStore> {
         needsIteration ? .zero : min(tickCounter.next, pauseEnd ?? .distantFuture)
     }
 
+    var isHoldingWrites: Bool { scheduler.isHoldingWrites }
+
     private static func latestSupport(_ items: [SchedulerItem]) -> NodeSupport? {
         for case .support(let support) in items.reversed() { return support }
         return nil

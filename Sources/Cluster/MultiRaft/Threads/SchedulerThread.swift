@@ -14,6 +14,7 @@ final class SchedulerThread<Store: KeyValueStore>: @unchecked Sendable {
     let inbox = Inbox<SchedulerItem>()
     /// A copy of the loop's load, for other threads.
     let load = Mutex(SchedulerLoad(startingAt: .zero))
+    private let isHoldingWrites = Atomic(false)
     private let failed: @Sendable (any Error) -> Void
     private let thread = DeferredThread(name: "scheduler")
     private var loop: SchedulerLoop<Store>!
@@ -44,10 +45,10 @@ final class SchedulerThread<Store: KeyValueStore>: @unchecked Sendable {
         return true
     }
 
-    /// Submits a write that is not urgent. If writes are frequent, it shares the pass and the
-    /// `fsync` of the next one, and waits for at most one tick. Returns false if it was dropped.
+    /// Submits a write that may wait. While other writes are held, it needs no pass of its own, and
+    /// stays in the inbox for at most one tick. Returns false if it was dropped.
     func submitLazily(_ item: SchedulerItem) -> Bool {
-        inbox.put(item, wakes: !load.withLock { $0.writesFrequently })
+        inbox.put(item, wakes: !isHoldingWrites.load(ordering: .relaxed))
     }
 
     private func run() {
@@ -62,7 +63,10 @@ final class SchedulerThread<Store: KeyValueStore>: @unchecked Sendable {
 
     /// Returns false if this was the last pass.
     private func pass(_ items: [SchedulerItem]) -> Bool {
-        defer { load.withLock { $0 = loop.load } }
+        defer {
+            load.withLock { $0 = loop.load }
+            isHoldingWrites.store(loop.isHoldingWrites, ordering: .relaxed)
+        }
         do { return try loop.pass(items) } catch {
             failed(error)
             return false

@@ -65,6 +65,7 @@ extension PartitionReplica {
             leaderTerm != nil || pending.isEmpty && locallyProposed.isEmpty && deferred.isEmpty,
             "a follower of partition \(id) holds commands"
         )
+        assert(leaderTerm != nil || held.isEmpty, "a follower of partition \(id) holds writes")
         assert(hasOutbox || !isReady, "the leader of partition \(id) decides without its outbox")
     }
 

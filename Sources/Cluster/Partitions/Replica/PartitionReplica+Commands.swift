@@ -251,6 +251,7 @@ extension PartitionReplica {
                 account: proposal.account
             )
             locallyProposed[next] = (assigned.term, facts, stamp)
+            output.hasProposals = true
             for case .mediaStored in facts { uploadFence.lastUpload = next }
         } catch {
             try discardSpeculativeState()
@@ -349,6 +350,8 @@ extension PartitionReplica {
         }
         for token in receipts.tokens { respond(token, .unavailable("the leader changed"), &output) }
         receipts = CollectedReceipts()
+        for (_, token) in held { respond(token, .unavailable("the leader changed"), &output) }
+        held = []
         for one in deferred {
             respond(one.token, .unavailable("the leader changed"), &output)
             if let delivery = one.delivery { refused(delivery, &output) }

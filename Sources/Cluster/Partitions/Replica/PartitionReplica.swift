@@ -93,6 +93,8 @@ package struct PartitionReplica: Sendable {
     /// The support that this node has granted to the nodes of the other members.
     var supportGiven: [SupportView.Given] = []
 
+    /// The commands that wait to share a commit, in arrival order.
+    var held: [(command: Command, token: UInt64?)] = []
     /// The receipts that wait to be merged into one entry.
     var receipts = CollectedReceipts()
     /// The tick at which the last receipts entry was proposed.
@@ -274,6 +276,8 @@ package struct PartitionReplica: Sendable {
     /// as their entries are applied.
     mutating func loadOutbox() throws {
         outbox = Outbox(of: id, decider.map)
+        // A held acknowledgement would delete the rows of messages that are now sent again.
+        held.removeAll { if case .acknowledgeOutbox = $0.command.action { true } else { false } }
         // Entries in flight are about to delete the rows up to these numbers.
         var deleted: [UInt16: UInt64] = [:]
         for case .outboxAcknowledged(let fact) in locallyProposed.values.flatMap(\.facts) {

@@ -151,6 +151,7 @@ extension ReplicaScheduler {
                 AcknowledgeOutbox(target: slot.target, upTo: slot.sequence)
             )
         )
+        guard !hold(command, in: source, token: nil) else { return }
         try decide(command, in: source, token: nil, reading, &output)
     }
 

@@ -182,6 +182,7 @@ extension ReplicaScheduler {
                 )
             }
             with(partition) { $0.clock.observe(request.clock) }
+            if delivery == nil, hold(command, in: partition, token: token) { return }
             let own = delivery == nil ? token : nil
             isTaken = try decide(
                 command,

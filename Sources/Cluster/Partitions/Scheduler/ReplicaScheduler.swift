@@ -18,8 +18,9 @@ package struct ReplicaScheduler: Sendable {
     private var nextBatch: UInt64 = 1
     /// The log batches that are not yet durable, in order.
     private var inFlight: [InFlightBatch] = []
-    /// The partitions that have buffered receipts.
-    private var collecting = SortedPartitions()
+    /// The partitions that have buffered receipts or held commands.
+    var holding = SortedPartitions()
+    var sharing: CommitSharing
     /// The partitions whose followers will learn of a new commit index with the next append.
     private var unannouncedCommits: Set<PartitionID> = []
     /// The logs to trim in this iteration.
@@ -74,6 +75,7 @@ package struct ReplicaScheduler: Sendable {
         if PlantedBug.levelAssumed.isActive { featureLevel = settings.release.levels.upperBound }
         #endif
         self.numbers = numbers
+        sharing = CommitSharing(settings)
         self.floor = ClockFloorTracker(floor)
         knownTime = KnownTime(floor: floor)
     }
@@ -177,7 +179,7 @@ package struct ReplicaScheduler: Sendable {
         }
         // After a pause, the restarts that arrived meanwhile take effect before any timer fires.
         if tick != earlierTick { try fireDelayedEvents(reading, &output) }
-        try writeReceipts(reading, &output)
+        try releaseHeldWrites(reading, &output)
         if !catchingUp.isEmpty {
             let next = catchingUp.removeFirst()
             with(next) { [settings] in $0.raft.allowCatchUp(bytes: settings.catchUpBytes) }
@@ -305,7 +307,7 @@ package struct ReplicaScheduler: Sendable {
 
     /// Returns the outcome of a command for a partition that has no local replica and no known
     /// leader.
-    private func outcomeWithout(_ partition: PartitionID) -> CommandOutcome {
+    func outcomeWithout(_ partition: PartitionID) -> CommandOutcome {
         // If the replica is awaited or the node has peers, other nodes hold the partition and will
         // report its leader.
         outOfService.contains(partition) && membership.awaited[partition] == nil
@@ -342,6 +344,7 @@ package struct ReplicaScheduler: Sendable {
                 return
             }
             with(partition) { $0.clock.observe(clock) }
+            guard !hold(command, in: partition, token: token) else { return }
             if try !decide(command, in: partition, token: token, reading, &output) {
                 output.responses.append(.command(token: token, outcomeWithout(partition)))
             }
@@ -451,35 +454,6 @@ package struct ReplicaScheduler: Sendable {
         }
         touched.insert(partition)
         return handled != nil
-    }
-
-    /// Buffers receipts for the next receipts entry. Returns `nil` if there is no replica.
-    mutating func collect(
-        _ set: ReceiptsSet,
-        for partition: PartitionID,
-        after clock: HybridTimestamp,
-        token: UInt64,
-        _ output: inout SchedulerOutput
-    ) -> Void? {
-        let isCollecting = with(partition) {
-            $0.clock.observe(clock)
-            return $0.collect(set, token: token, into: &output)
-        }
-        if isCollecting == true { collecting.insert(partition) }
-        return isCollecting.map { _ in }
-    }
-
-    private mutating func writeReceipts(
-        _ reading: ClockReading,
-        _ output: inout SchedulerOutput
-    ) throws {
-        let ticks = settings.receiptTicks
-        for id in collecting.take() {
-            let isWaiting = try with(id) {
-                try $0.writeReceipts(every: ticks, reading, into: &output)
-            }
-            if isWaiting == true { collecting.insert(id) } else { touched.insert(id) }
-        }
     }
 
     private mutating func trimLogs(

@@ -258,6 +258,8 @@ package struct SchedulerOutput: Sendable {
     /// Whether work is waiting only for this iteration's rows. The caller must run the scheduler
     /// again once they are written.
     package var needsAnotherIteration = false
+    /// Whether a replica has proposed an entry in this iteration.
+    var hasProposals = false
     /// Messages between partitions that are fully processed, each as its origin and the partition
     /// that applied it.
     var settled: [(Delivery, PartitionID)] = []

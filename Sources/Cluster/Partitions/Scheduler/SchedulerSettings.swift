@@ -25,6 +25,10 @@ package struct SchedulerSettings: Sendable {
     package var serverKeys = 16
     /// The minimum interval between a partition's receipt entries (200 ms).
     package var receiptTicks: UInt64 = 2
+    /// The longest time for which a write that may wait is held (300 ms).
+    package var holdTicks: UInt64 = 3
+    /// The number of iterations with such writes, in quick succession, after which they are held.
+    package var holdAfterIterations: UInt64 = 8
     /// The maximum time that a response waits for other partitions to apply the command's messages.
     package var propagationTicks: UInt64 = 10
     /// The number of applied outbox messages that are deleted together, so that most entries do not

@@ -56,6 +56,11 @@ extension Command.Action {
 
     package var isAllowedOnLowDisk: Bool { payload.isAllowedOnLowDisk }
 
+    package var mayWait: Bool {
+        if case .sendEvent = self { return false }
+        return payload.mayWait
+    }
+
     package var bytesRecorded: Int {
         if case .sendEvent(let send) = self { return send.bytesRecorded }
         return payload.bytesRecorded

@@ -30,6 +30,10 @@ package protocol CommandPayload: Versioned {
     /// freeing space.
     static var isUrgent: Bool { get }
 
+    /// Whether a busy leader may hold the command for a fraction of a second, so that it shares a
+    /// commit with other writes. Later commands can overtake it.
+    var mayWait: Bool { get }
+
     /// The scopes that the command reads from rows without an in-memory overlay of pending changes.
     /// Commands that share a scope are serialised.
     ///
@@ -70,6 +74,7 @@ package protocol CommandPayload: Versioned {
 extension CommandPayload {
     package static var storesResult: Bool { true }
     package static var isUrgent: Bool { false }
+    package var mayWait: Bool { false }
     package static var introduced: FeatureLevel { .lowest }
     package var requiredLevel: FeatureLevel { Self.introduced }
     package var scopesChanged: [ByteString] { [] }

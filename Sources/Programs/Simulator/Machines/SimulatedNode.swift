@@ -112,6 +112,8 @@ final class SimulatedNode {
         // A simulated minute has few messages between partitions. Small batches expose messages
         // that are discarded too early.
         settings.scheduler.acknowledgementBatchSize = 4
+        // Writes are held at any load, so that faults find leaders with held writes.
+        settings.scheduler.holdAfterIterations = 0
         // Leaders return and spread within seconds, so that their moves overlap with the faults.
         settings.scheduler.steadyTicks = 30
         settings.scheduler.balanceTicks = 30

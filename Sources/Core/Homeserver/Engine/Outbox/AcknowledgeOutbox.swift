@@ -4,6 +4,7 @@ extension AcknowledgeOutbox {
     package static var storesResult: Bool { false }
     package var scopes: [ByteString] { [] }
     package var isAllowedOnLowDisk: Bool { true }
+    package var mayWait: Bool { true }
 
     package func decide(
         in decider: inout Decider,

@@ -9,6 +9,7 @@ extension AcknowledgeToDevice {
 
     package var scopes: [ByteString] { [] }
     package var isAllowedOnLowDisk: Bool { true }
+    package var mayWait: Bool { true }
 
     package func decide(
         in decider: inout Decider,

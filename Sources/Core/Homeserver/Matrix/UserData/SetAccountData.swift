@@ -9,6 +9,7 @@ extension SetAccountData {
     package static let bytesMax = 8 << 20
 
     package var bytesRecorded: Int { content.count + Command.entryOverheadBytes }
+    package var mayWait: Bool { type == "m.fully_read" }
 
     /// No scope is used. In-flight entries are not counted yet, so concurrent commands may slightly
     /// exceed the limit.
