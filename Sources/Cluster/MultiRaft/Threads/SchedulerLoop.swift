@@ -47,6 +47,7 @@ final class SchedulerLoop<Store: KeyValueStore> {
     private var tickCounter: TickCounter
     private var heartbeats = HeartbeatTimes()
     private var needsIteration = false
+    private var ticksToSleep: UInt64 = 1
     /// The time at which deferred work must run.
     private var pauseEnd: MonotonicTime?
     private static var pauseNanoseconds: UInt64 { 500_000 }
@@ -63,7 +64,9 @@ final class SchedulerLoop<Store: KeyValueStore> {
 
     /// The time of the next pass if no input arrives, or `.zero` if a pass is due immediately.
     var due: MonotonicTime {
-        needsIteration ? .zero : min(tickCounter.next, pauseEnd ?? .distantFuture)
+        guard !needsIteration else { return .zero }
+        let skipped = (ticksToSleep - 1) * TickCounter.tickNanoseconds
+        return min(tickCounter.next.adding(nanoseconds: skipped), pauseEnd ?? .distantFuture)
     }
 
     var isHoldingWrites: Bool { scheduler.isHoldingWrites }
@@ -134,6 +137,7 @@ final class SchedulerLoop<Store: KeyValueStore> {
             shared.recordUpToDate(partition, at: time)
         }
         needsIteration = output.needsAnotherIteration || !output.snapshotCuts.isEmpty
+        ticksToSleep = output.ticksToSleep
         pauseEnd =
             output.hasDeferredWork
             ? pauseEnd ?? now.adding(nanoseconds: Self.pauseNanoseconds) : nil

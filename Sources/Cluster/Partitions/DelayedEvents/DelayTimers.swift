@@ -33,6 +33,8 @@ package struct DelayTimers: Sendable {
     /// Creates an empty set of timers at the given tick.
     package init(at tick: UInt64) { checkedTick = tick }
 
+    var isEmpty: Bool { timers.isEmpty }
+
     /// Starts or replaces the timer of an event, or removes it if `timing` is nil.
     package mutating func set(_ id: DelayedEventID, _ timing: DelayTiming?, at tick: UInt64) {
         if timing != nil, timers[id] == nil { checks[checkedTick + 1, default: []].append(id) }

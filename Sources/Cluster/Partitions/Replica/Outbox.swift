@@ -141,6 +141,9 @@ struct Outbox: Sendable {
         return slots
     }
 
+    /// Whether no message waits to be sent and no acknowledgement can be due.
+    var isIdle: Bool { waiting.isEmpty && moved.isEmpty }
+
     /// The targets that have messages ready to send, in sorted order.
     var due: [PartitionID] { waiting.isEmpty ? [] : waiting.subtracting(backingOff).sorted() }
 

@@ -74,6 +74,8 @@ package struct PartitionReplica: Sendable {
     /// The earliest tick at which to request keys. Until then, a request is in flight or has just
     /// been rejected.
     var nextKeyRequestTick: UInt64 = 0
+    /// Whether this leader must check its supply of keys again at the next tick.
+    var mayLackKeys = false
 
     var installation: Installation?
     /// Whether a Raft snapshot was being downloaded when nodes were fenced.

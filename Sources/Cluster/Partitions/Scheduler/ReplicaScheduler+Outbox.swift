@@ -161,8 +161,10 @@ extension ReplicaScheduler {
         _ output: inout SchedulerOutput
     ) throws {
         let needsKeys = try with(.keys) { replica in
+            replica.mayLackKeys = true
             guard reading.tick >= replica.nextKeyRequestTick else { return false }
-            return try replica.decider.lacksServerKeys()
+            replica.mayLackKeys = try replica.decider.lacksServerKeys()
+            return replica.mayLackKeys
         }
         guard needsKeys == true else { return }
         with(.keys) { $0.nextKeyRequestTick = reading.tick + 1 }
@@ -182,15 +184,20 @@ extension ReplicaScheduler {
         _ output: inout SchedulerOutput
     ) throws {
         guard id != .control else { return }
-        guard let lead = lead(of: .keys) else { return }
+        guard let lead = lead(of: .keys) else {
+            with(id) { $0.mayLackKeys = true }
+            return
+        }
         // A region that is cut off receives no keys, and each of its new rooms needs one.
         let isRemote =
             topology.isMultiRegion && topology.goal(of: id) == .zone
             && topology.region(of: id) != topology.region(of: PartitionID.keys)
         let low = settings.keysLow * (isRemote ? 8 : 1)
         let isShort = try with(id) { replica in
+            replica.mayLackKeys = true
             guard reading.tick >= replica.nextKeyRequestTick else { return false }
-            return try replica.decider.keysLeft() < low
+            replica.mayLackKeys = try replica.decider.keysLeft() < low
+            return replica.mayLackKeys
         }
         guard isShort == true else { return }
         // If no response arrives within this time, the request was dropped.

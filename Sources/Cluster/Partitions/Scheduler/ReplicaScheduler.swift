@@ -26,6 +26,8 @@ package struct ReplicaScheduler: Sendable {
     /// The logs to trim in this iteration.
     private var trims: [(partition: PartitionID, through: LogIndex, token: UInt64)] = []
     private(set) var tick: UInt64 = 0
+    /// The last tick at which the node had work or peers.
+    var activeTick: UInt64 = 0
     /// The requests in flight between this node and the leaders or clients of other nodes.
     var requests = PeerRequests()
     var reads = ReadRounds()
@@ -190,6 +192,7 @@ package struct ReplicaScheduler: Sendable {
         storePendingWrites(&log)
         try advanceRecovery(&log, oldestInFlight: inFlight.first?.id, reading, &output)
         try advanceSnapshots(&log, oldestInFlight: inFlight.first?.id, reading, &output)
+        if tick != earlierTick { touchAfterTicks(since: earlierTick, &output) }
         var batch = InFlightBatch(id: nextBatch, sinceTick: tick)
         var seen = SortedPartitions()
         var byteBudget = settings.passRowBytes
@@ -251,6 +254,7 @@ package struct ReplicaScheduler: Sendable {
             nextBatch += 1
             output.log = log
         }
+        planSleep(after: seen.ids, &output)
         return output
     }
 
@@ -498,7 +502,6 @@ package struct ReplicaScheduler: Sendable {
                 replica.releaseLate(tick, after: settings.propagationTicks, &output)
                 replica.giveUp(tick, after: settings.parkedTicks, canGetKeys: canGetKeys, &output)
             }
-            touched.insert(id)
         }
         giveUpLateRequests(&output)
         repeatReads(&output)

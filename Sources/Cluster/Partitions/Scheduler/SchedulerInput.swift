@@ -258,6 +258,8 @@ package struct SchedulerOutput: Sendable {
     /// Whether work is waiting only for this iteration's rows. The caller must run the scheduler
     /// again once they are written.
     package var needsAnotherIteration = false
+    /// The number of ticks after which the next iteration is due, if no input arrives.
+    package var ticksToSleep: UInt64 = 1
     /// Whether a replica has proposed an entry in this iteration.
     var hasProposals = false
     /// Messages between partitions that are fully processed, each as its origin and the partition
