@@ -167,6 +167,31 @@ struct JobTests {
         #expect(runner.lastSuccesses.isEmpty)
     }
 
+    @Test("Frequent jobs converge on whole seconds, and no pause is lengthened")
+    func alignment() {
+        for phase in stride(from: 1 as UInt64, to: 1_000, by: 37) {
+            var time = DispatchTime(uptimeNanoseconds: phase * 1_000_000)
+            for _ in 0..<12 {
+                let end = time + .milliseconds(3)
+                time = JobTimer.deadline(after: 1_000, from: end)
+                #expect(time >= end + .milliseconds(900) && time <= end + .seconds(1))
+            }
+            #expect(time.uptimeNanoseconds.isMultiple(of: 1_000_000_000))
+        }
+        let start = DispatchTime(uptimeNanoseconds: 7)
+        #expect(JobTimer.deadline(after: 60_000, from: start) == start + .seconds(60))
+    }
+
+    @Test("Hung steps do not block a later step with the same deadline")
+    func sharedDeadline() {
+        let (release, ran) = (DispatchSemaphore(value: 0), DispatchSemaphore(value: 0))
+        let (timer, deadline) = (JobTimer(), DispatchTime.now() + .milliseconds(20))
+        for _ in 0..<3 { timer.schedule(at: deadline) { release.wait() } }
+        timer.schedule(at: deadline) { ran.signal() }
+        ran.wait()
+        for _ in 0..<3 { release.signal() }
+    }
+
     @Test("Services start in order and stop in reverse, each after its jobs")
     func serviceOrder() {
         let fixture = fixture

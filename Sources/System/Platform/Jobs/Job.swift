@@ -36,7 +36,8 @@ package struct Job: Sendable {
     /// Describes a job.
     ///
     /// - Parameter name: The name in metrics and logs, which is unique in the process.
-    /// - Parameter interval: The time from the end of one run to the start of the next.
+    /// - Parameter interval: The time from the end of one run to the start of the next. An
+    ///   interval of 1 to 5 seconds can be up to 100 ms shorter; see `JobTimer`.
     /// - Parameter delay: The time before the first run.
     /// - Parameter stopTimeout: The longest wait for the job at shutdown, so that a hung remote
     ///   machine cannot block it. Pass nil if the job must end before the node's files are closed.

@@ -5,6 +5,7 @@ import Synchronization
 /// executor, limits the rate of error logs and records the time of each job's last success.
 package final class JobRunner: Sendable {
     private let running = Mutex<[String: ScheduledJob]>([:])
+    private let timer = JobTimer()
     private let logFailure: @Sendable (_ job: String, any Error) -> Void
 
     /// Creates a runner without jobs.
@@ -18,7 +19,7 @@ package final class JobRunner: Sendable {
             let scheduled = ScheduledJob(job) { [logFailure] in logFailure(job.name, $0) }
             let previous = running.withLock { $0.updateValue(scheduled, forKey: job.name) }
             precondition(previous == nil, "Two jobs have the name \(job.name)")
-            scheduled.start()
+            scheduled.start(on: timer)
         }
     }
 

@@ -21,6 +21,8 @@ package final class ScheduledJob: @unchecked Sendable {
     private let stopRequested = DispatchSemaphore(value: 0)
     private let finished = DispatchSemaphore(value: 0)
     private var due = MonotonicTime.zero
+    /// The time before `due` from which a run counts as due, because the timer can be early.
+    private var slackMilliseconds: UInt64 = 0
     private var wasLeader = false
     private var loggedErrors: Set<String> = []
     private var logWindowEnd = MonotonicTime.zero
@@ -64,9 +66,10 @@ package final class ScheduledJob: @unchecked Sendable {
                 status.withLock { $0.isActive = isLeader }
                 guard isLeader else { return Self.leaderCheckInterval }
             }
-            if clock() >= due {
-                let pause = run()
-                due = clock().adding(milliseconds: pause.wholeMilliseconds)
+            if clock().adding(milliseconds: slackMilliseconds) >= due {
+                let pause = run().wholeMilliseconds
+                due = clock().adding(milliseconds: pause)
+                slackMilliseconds = JobTimer.slack(ofPause: pause)
             }
             return min(.nanoseconds(due.nanoseconds(since: clock())), Self.leaderCheckInterval)
         }
@@ -94,8 +97,10 @@ package final class ScheduledJob: @unchecked Sendable {
         logFailure(error)
     }
 
-    func start() {
-        guard case .thread(let niceness) = job.executor else { return schedule(after: job.delay) }
+    func start(on timer: JobTimer) {
+        guard case .thread(let niceness) = job.executor else {
+            return schedule(after: job.delay, on: timer)
+        }
         let thread = DedicatedThread(name: job.name) { [self] in
             lowerThreadPriority(by: niceness)
             var pause = job.delay
@@ -106,9 +111,10 @@ package final class ScheduledJob: @unchecked Sendable {
         thread.detach()
     }
 
-    private func schedule(after pause: Duration) {
-        queue?.asyncAfter(deadline: pause.fromNow) { [self] in
-            if !isCancelled { schedule(after: step()) }
+    private func schedule(after pause: Duration, on timer: JobTimer) {
+        let deadline = JobTimer.deadline(after: pause.wholeMilliseconds, from: .now())
+        timer.schedule(at: deadline) { [self] in
+            queue?.sync { if !isCancelled { schedule(after: step(), on: timer) } }
         }
     }
 
