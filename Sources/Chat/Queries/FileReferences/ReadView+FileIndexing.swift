@@ -16,6 +16,9 @@ extension ReadView {
             ? .complete : reader(partition).fileIndexProgress()
     }
 
+    /// Returns an index up to which the view contains all entries of a partition.
+    package func fileIndexPosition(of partition: PartitionID) -> LogIndex { applied(partition) }
+
     /// Returns up to `limit` unsettled references of a partition that follow `last`.
     package func unsettledReferences(
         in partition: PartitionID,

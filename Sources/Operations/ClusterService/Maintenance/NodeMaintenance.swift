@@ -37,6 +37,7 @@ package final class NodeMaintenance: @unchecked Sendable {
     /// The unavailable partitions that have already been logged.
     private let reportedFaults = Mutex<Set<PartitionID>>([])
     private let seen = Mutex<[PartitionStatus]>([])
+    private let led = Mutex<[PartitionID]>([])
     private let goalMet = Mutex(true)
     private let seenCluster = Mutex<ClusterStatus?>(nil)
     private let leaders = Mutex(LeaderChangeCounter())
@@ -164,6 +165,7 @@ package final class NodeMaintenance: @unchecked Sendable {
     private func refreshStatus() {
         let partitions = node.partitions()
         seen.withLock { $0 = partitions }
+        led.withLock { $0 = partitions.filter(\.isLeader).map(\.partition) }
         let topology = node.topology
         let cluster = node.isSingleNode && topology.policy == nil ? nil : node.cluster()
         seenCluster.withLock { $0 = cluster }
@@ -314,7 +316,7 @@ package final class NodeMaintenance: @unchecked Sendable {
 
     /// The partitions that this node leads, at most one second ago.
     package var leadership: Leadership {
-        Leadership { [self] in partitions.filter(\.isLeader).map(\.partition) }
+        Leadership { [self] in led.withLock { $0 } }
     }
 
     /// The status of the cluster, at most one second old. It is nil on a single node without a
