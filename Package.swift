@@ -524,6 +524,12 @@ for target in programTargets {
     target.linkerSettings = [.unsafeFlags(linkerFlags + ["-Xlinker", "-z", "-Xlinker", "now"])]
 }
 
+// jemalloc saves the server about a tenth of its CPU time. The sanitizers need their own allocator.
+for target in programTargets
+where target.name == "warblerd" && ["server", "test"].contains(variant) {
+    target.linkerSettings?.append(.linkedLibrary("jemalloc"))
+}
+
 // An unoptimized module compiles in a third of the time or less, whereas optimizing for size saves nothing.
 // The release build optimizes every module that a message, a restore or an import passes through. It also
 // optimizes the server's other large modules, because `warblerd` must stay below 60 MB.

@@ -19,7 +19,8 @@ TEST_PROGRAMS=(warbler-sim micro-benchmarks audit-forger reference-data schema-c
 # shellcheck disable=SC2034
 BUILD_PACKAGES=(git g++ librocksdb-dev libargon2-dev libssl-dev liblz4-dev zlib1g-dev libldap-dev
     qrencode libqrencode-dev libfido2-dev libseccomp-dev libyaml-dev libicu-dev libstemmer-dev
-    libcmark-dev libre2-dev libcurl4-openssl-dev libcrypt-dev libisal-dev libvips-tools libxml2-utils)
+    libcmark-dev libre2-dev libcurl4-openssl-dev libcrypt-dev libisal-dev libjemalloc-dev libvips-tools
+    libxml2-utils)
 
 # The additional packages needed to build and run warbler-convert.
 # shellcheck disable=SC2034

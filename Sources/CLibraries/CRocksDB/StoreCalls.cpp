@@ -156,7 +156,17 @@ const uint8_t* BytesOf(const Slice& slice) {
 
 void wdb_free(void* pointer) { free(pointer); }
 
-void wdb_return_free_memory(void) { malloc_trim(0); }
+// Null unless the program is linked with jemalloc.
+extern "C" __attribute__((weak)) int mallctl(const char*, void*, size_t*, void*, size_t);
+
+void wdb_return_free_memory(void) {
+    if (mallctl) {
+        // 4096 is MALLCTL_ARENAS_ALL. An arena that no thread uses would keep its free pages.
+        mallctl("arena.4096.purge", nullptr, nullptr, nullptr, 0);
+    } else {
+        malloc_trim(0);
+    }
+}
 
 // MARK: key ring
 

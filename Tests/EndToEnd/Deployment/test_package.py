@@ -48,7 +48,7 @@ def _check_sbom(text):
     assert names >= {"warblerd", "warbler", "swift-nio", "swift-crypto", "BoringSSL", "llhttp", "libcrypto.so.3"}
     assert any(name.startswith("libicuuc.so") for name in names)
     assert names >= {"libstemmer.so.0d", "libcmark.so.0.30.2", "libre2.so.9", "libcurl.so.4", "libcrypt.so.1"}
-    assert names >= {"warbler-convert", "libpq.so.5"}
+    assert names >= {"warbler-convert", "libpq.so.5", "libjemalloc.so.2"}
     # The release build contains the Swift runtime, and the test build loads it.
     assert len(names & {"swift-runtime", "libswiftCore.so"}) == 1
     assert ("ICU" in names) == ("icudt" in _run("nm", "--no-sort", *map(binary, PROGRAMS)))
