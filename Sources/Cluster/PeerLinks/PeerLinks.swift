@@ -32,7 +32,7 @@ package final class PeerLinks: Sendable {
     private let version: UInt16
     private let tls: PeerTLS
     private let settings: LinkSettings
-    private let receive: @Sendable (PeerMessage, _ from: NodeID, _ isAlone: Bool) -> Void
+    private let receive: @Sendable (PeerMessage, _ from: NodeID, PeerArrival) -> Void
     private let event: @Sendable (LinkEvent) -> Void
     private let admit: Admit
     private let registry = PeerRegistry()
@@ -42,15 +42,14 @@ package final class PeerLinks: Sendable {
     /// Creates the transport.
     ///
     /// - Parameter receive: Called on an event loop, in order for each lane. Blocking it applies
-    ///   backpressure to the sender. `isAlone` is true if no other message arrived in the same
-    ///   read.
+    ///   backpressure to the sender.
     /// - Parameter event: Called on an event loop. It must not block.
     package convenience init(
         of node: NodeID,
         in cluster: ClusterID,
         key: NodeKey,
         settings: LinkSettings = LinkSettings(),
-        receive: @escaping @Sendable (PeerMessage, _ from: NodeID, _ isAlone: Bool) -> Void,
+        receive: @escaping @Sendable (PeerMessage, _ from: NodeID, PeerArrival) -> Void,
         admit: @escaping Admit = { $2(.rejected("This node does not accept join requests")) },
         event: @escaping @Sendable (LinkEvent) -> Void = { _ in }
     ) throws {
@@ -71,7 +70,7 @@ package final class PeerLinks: Sendable {
         version: UInt16 = LinkProtocol.version,
         tls: PeerTLS,
         settings: LinkSettings,
-        receive: @escaping @Sendable (PeerMessage, _ from: NodeID, _ isAlone: Bool) -> Void,
+        receive: @escaping @Sendable (PeerMessage, _ from: NodeID, PeerArrival) -> Void,
         admit: @escaping Admit = { $2(.rejected("This node does not accept join requests")) },
         event: @escaping @Sendable (LinkEvent) -> Void
     ) {

@@ -197,8 +197,8 @@ final class LinkedMachine: Sendable {
             of: id,
             in: ClusterID(bytes: ring.clusterID),
             key: key,
-            receive: { [weak self] message, _, isAlone in
-                self?.node?.receive(message, mayRunInline: isAlone)
+            receive: { [weak self] message, _, arrival in
+                self?.node?.receive(message, arrival: arrival)
             },
             event: { event in
                 if case .dropped(let from, let reason) = event {

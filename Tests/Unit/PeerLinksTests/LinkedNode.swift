@@ -73,7 +73,7 @@ final class LinkedNode: Sendable {
     struct Received: Sendable {
         let message: PeerMessage
         let from: NodeID
-        let isAlone: Bool
+        let arrival: PeerArrival
     }
 
     static let cluster = ClusterID(high: 7, low: 8)
@@ -103,9 +103,9 @@ final class LinkedNode: Sendable {
             version: version,
             tls: try PeerTLS(self.key, validity),
             settings: settings,
-            receive: { message, from, isAlone in
+            receive: { message, from, arrival in
                 receiving(message)
-                recorder.add(Received(message: message, from: from, isAlone: isAlone))
+                recorder.add(Received(message: message, from: from, arrival: arrival))
             },
             event: { recorder.add($0) }
         )

@@ -50,7 +50,8 @@ struct PeerLinksTests {
             a.links.send((2...4).map { (b.id, a.append($0)) })
             try await b.recorder.wait { received, _ in received.count == 4 }
             #expect(b.recorder.received.map(\.message.number) == [1, 2, 3, 4])
-            #expect(b.recorder.received.map(\.isAlone) == [true, false, false, false])
+            let arrivals = b.recorder.received.map(\.arrival)
+            #expect(arrivals == [.alone, .beforeInput, .beforeInput, .batched])
         }
     }
 

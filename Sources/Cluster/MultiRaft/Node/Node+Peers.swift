@@ -14,14 +14,14 @@ extension Node {
 
     /// Handles a message from another node.
     ///
-    /// - Parameter mayRunInline: Whether the message arrived on its own and the calling thread has
-    ///   time for a scheduler iteration.
-    package func receive(_ message: PeerMessage, mayRunInline: Bool = false) {
+    /// - Parameter arrival: If the message arrived alone, the calling thread may run a scheduler
+    ///   iteration.
+    package func receive(_ message: PeerMessage, arrival: PeerArrival = .batched) {
         if let input = SchedulerInput.peer(message) {
-            if mayRunInline, message.isAppendOrResponse {
+            if arrival == .alone, message.isAppendOrResponse {
                 scheduler.submitInline(.input(input))
             } else {
-                scheduler.inbox.put(.input(input))
+                scheduler.inbox.put(.input(input), wakes: arrival != .beforeInput)
             }
         }
         switch message {

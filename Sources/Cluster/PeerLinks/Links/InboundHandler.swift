@@ -25,7 +25,7 @@ final class InboundHandler: ChannelInboundHandler {
 
     private let context: LinkContext
     private let tls: NIOSSLHandler
-    private let receive: @Sendable (PeerMessage, _ from: NodeID, _ isAlone: Bool) -> Void
+    private let receive: @Sendable (PeerMessage, _ from: NodeID, PeerArrival) -> Void
     private let onHandshake: @Sendable (NodeID) -> Void
     private var reader = FrameReader(bodyBytesMax: Hello.bytesMax)
     private var deadline: Scheduled<Void>?
@@ -33,13 +33,13 @@ final class InboundHandler: ChannelInboundHandler {
     /// The ID of this connection in the registry's list of pending handshakes.
     private let pendingHandshake: UInt64
     /// The last message read, which is retained until it is known whether another arrived with it.
-    private var last: (message: PeerMessage, from: NodeID, isAlone: Bool)?
+    private var last: (message: PeerMessage, from: NodeID, arrival: PeerArrival)?
 
     init(
         _ context: LinkContext,
         _ tls: NIOSSLHandler,
         pendingHandshake: UInt64,
-        receive: @escaping @Sendable (PeerMessage, _ from: NodeID, _ isAlone: Bool) -> Void,
+        receive: @escaping @Sendable (PeerMessage, _ from: NodeID, PeerArrival) -> Void,
         onHandshake: @escaping @Sendable (NodeID) -> Void
     ) {
         self.context = context
@@ -199,15 +199,15 @@ final class InboundHandler: ChannelInboundHandler {
         }
         guard peer.membership == .member || message.isKeyDestructionConfirmation else { return }
         let isFirst = last == nil
-        last?.isAlone = false
+        last?.arrival = .before(message)
         deliverPending()
-        last = (message, peer.node, isFirst)
+        last = (message, peer.node, isFirst ? .alone : .batched)
     }
 
     private func deliverPending() {
-        guard let (message, node, isAlone) = last else { return }
+        guard let (message, node, arrival) = last else { return }
         last = nil
-        receive(message, node, isAlone)
+        receive(message, node, arrival)
     }
 
     private func refuse(_ refusal: Refusal, _ caller: NodeID, _ channel: ChannelHandlerContext) {

@@ -319,14 +319,14 @@ package final class ClusterLinks: Sendable {
 
     private var joins: (any JoinHandler)? { state.withLock { $0.joins } }
 
-    private func receive(_ message: PeerMessage, from sender: NodeID, isAlone: Bool) {
+    private func receive(_ message: PeerMessage, from sender: NodeID, arrival: PeerArrival) {
         switch message {
         case .raft: break
         case .service(let message): return handlers.dispatch(message.payload, from: sender)
         case .repairResponse(let copies): if survivors.receive(copies, from: sender) { return }
         default: break
         }
-        state.withLock { $0.node }?.receive(message, mayRunInline: isAlone)
+        state.withLock { $0.node }?.receive(message, arrival: arrival)
     }
 
     private func listen(_ file: PeersFile) throws {
@@ -337,7 +337,7 @@ package final class ClusterLinks: Sendable {
             in: ClusterID(bytes: clusterRing.ring.clusterID),
             key: key,
             settings: linkSettings,
-            receive: { [weak self] in self?.receive($0, from: $1, isAlone: $2) },
+            receive: { [weak self] in self?.receive($0, from: $1, arrival: $2) },
             admit: { [weak self] in self?.joins?.admit($0, $1, $2) },
             event: { [weak self] in self?.note($0) }
         )
