@@ -125,7 +125,7 @@ package struct NodeLiveness: Sendable {
         case awaited(nanoseconds: UInt64, checkedAt: MonotonicTime)
     }
 
-    /// A watchdog for the scheduler, which has work ten times a second. A hung read or a lock can
+    /// A watchdog for the scheduler, which runs at least once a second. A hung read or a lock can
     /// block the scheduler while liveness keeps running.
     private struct SchedulerWatchdog: Sendable {
         private var steps: UInt64 = 0
