@@ -43,6 +43,9 @@ package struct FeatureLevel: Sendable, Hashable, Comparable, CustomStringConvert
     /// lower level must also search its earlier content.
     package var indexesFiles: Bool { self >= FeatureLevel(3) }
 
+    /// Whether several commands or outbox messages at this level can share a log entry.
+    package var sharesEntries: Bool { self >= FeatureLevel(3) }
+
     /// Whether a request at this level reserves the unique names that it claims.
     package var reservesNames: Bool { self >= FeatureLevel(3) }
 

@@ -45,7 +45,7 @@ struct GoldenCommand: Sendable, CustomStringConvertible {
         + GoldenCredentialHashes.commands + [
             GoldenRecordedSettings.command, GoldenAccountLimits.command,
         ]
-        + GoldenFileReferences.commands
+        + GoldenFileReferences.commands + [GoldenBatches.command]
 
     private static let rooms: [GoldenCommand] = [
         GoldenCommand(

@@ -79,6 +79,7 @@ struct GoldenFactTests {
         arguments: [
             (CommandResult.done, "00"), (.event("$e"), "01022465"),
             (.room("!r:t"), "020421723a74"), (.device("DEV"), "0303444556"), (.text("x"), "040178"),
+            (.batch([.done, nil, .text("x")]), "050301000003040178"),
         ]
     )
     func results(result: CommandResult, golden: String) throws {

@@ -80,7 +80,7 @@ struct GoldenFact: Sendable, CustomStringConvertible {
             GoldenAgentGrants.fact
         ]
         + GoldenCredentialHashes.facts + [GoldenRecordedSettings.fact] + GoldenAccountLimits.facts
-        + GoldenFileReferences.facts
+        + GoldenFileReferences.facts + [GoldenBatches.fact]
 
     private static let rooms: [GoldenFact] = [
         GoldenFact(

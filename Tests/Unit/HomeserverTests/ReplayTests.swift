@@ -202,10 +202,10 @@ struct ReplayTests {
         let entries = RandomFacts.entries(Self.count, seed: 1)
         let replayed = (1...4).flatMap { RandomFacts.entries(Self.count, seed: $0) }
         let kinds = Set(replayed.flatMap { $0.facts.map { type(of: $0.payload).kind } })
-        // Kinds 64, 65, 133 and 208 are never applied directly. The generator lacks the kinds 72,
-        // 73 and 192, which belong to the key partition.
+        // Kinds 64, 65, 133, 155 and 208 are never applied directly. The generator lacks the kinds
+        // 72, 73 and 192, which belong to the key partition.
         let declared = Set(GoldenFact.all.map { type(of: $0.fact.payload).kind })
-        #expect(declared.symmetricDifference(kinds) == [64, 65, 72, 73, 133, 192, 208])
+        #expect(declared.symmetricDifference(kinds) == [64, 65, 72, 73, 133, 155, 192, 208])
         let store = makeStore()
         try apply(entries[...], into: store) { 1 }
         // No fact writes these tables. An outbox floor comes from an accepted data loss, the

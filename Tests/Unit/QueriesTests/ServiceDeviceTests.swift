@@ -161,4 +161,23 @@ struct ServiceDeviceTests {
         #expect(replaced.events.isEmpty && !replaced.hasGap)
         #expect(try await read(&scan).map(\.sender) == [anna])
     }
+
+    @Test("A new leader delivers the remaining device lists of a log entry with several rooms")
+    func sharedEntry() async throws {
+        let partition = world.map.partition(of: room)
+        let names: [RoomID] = (0..<500).map { "!r\($0):t" }
+        let other = try #require(names.first { world.map.partition(of: $0) == partition })
+        world.room(other, by: anna)
+        world.member(other, ghost.userID, "join")
+        var scan = try await load()
+        try await read(&scan)
+        let changes = [room, other].map { DeviceListChanged(userID: anna, roomID: $0) }
+        world.apply(changes.map(Fact.deviceListChanged), in: partition)
+        _ = scan.update(from: watch)
+        let view = world.service.localView()
+        let first = try scan.step(in: view, limit: 1, skipsUnreadable: false) { _ in true }.events
+        scan = try await load(after: scan)
+        let events = try await first + read(&scan)
+        #expect(first.count == 1 && Set(events.map(\.location.roomID)) == [room, other])
+    }
 }

@@ -336,7 +336,9 @@ package struct DeliveryScan: Sendable {
                     }
                     keyOrder.forget(room)
                     next = position.next
-                    queue.position = max(queue.position, min(position.next, limit))
+                    // The device list changes of several rooms can have the same position.
+                    let passed = position.canBeDeviceList ? position : position.next
+                    queue.position = max(queue.position, min(passed, limit))
                     turns += 1
                     queue.turn = turns
                 }

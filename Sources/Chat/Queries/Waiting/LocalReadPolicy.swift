@@ -153,7 +153,7 @@ extension Command.Action {
         case .sendEvent(let send): send.draft.type != "m.room.member"
         case .queueToDevice, .uploadKeys, .setCrossSigningKeys, .addSignatures, .setKeyBackup: true
         case .setAccountData, .storeFilter, .sendToDevice, .claimKeys, .backUpKeys: true
-        case .awaitMedia, .storeMedia, .listFileUse: true
+        case .awaitMedia, .storeMedia, .listFileUse, .commandBatch: true
         default: false
         }
     }

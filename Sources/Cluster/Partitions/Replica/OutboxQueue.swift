@@ -37,7 +37,7 @@ struct OutboxQueue: Sendable {
         /// The part of the in-flight window that the message occupies.
         var weight: Int {
             switch self {
-            case .fact: OutboxQueue.slotBytes
+            case .fact(let fact, _, _): OutboxQueue.slotBytes * MessageBundle.messageCount(of: fact)
             case .toDevice(_, let bytes, _): max(bytes, OutboxQueue.slotBytes / 8)
             }
         }
@@ -111,11 +111,11 @@ struct OutboxQueue: Sendable {
     private mutating func count(_ content: Content, times sign: Int) {
         switch content {
         case .fact(let fact, let account, let isCounted):
-            usage[account, default: Usage()].count += sign
+            usage[account, default: Usage()].count += sign * MessageBundle.messageCount(of: fact)
             usage[account]?.bytes += sign * fact.count
             if usage[account]?.count == 0 { usage[account] = nil }
             guard isCounted else { return }
-            counted[account, default: Usage()].count += sign
+            counted[account, default: Usage()].count += sign * MessageBundle.messageCount(of: fact)
             counted[account]?.bytes += sign * fact.count
             if counted[account]?.count == 0 { counted[account] = nil }
         case .toDevice(let sender, let bytes, let isBurst):

@@ -58,7 +58,7 @@ extension SetProfile {
                 )
                 facts.append(message.queued(for: decider.map.partition(of: room)))
             }
-            return .append(facts, .done)
+            return .append(try decider.bundlingMessages(in: facts), .done)
         }
     }
 }

@@ -26,6 +26,10 @@ package protocol CommandPayload: Versioned {
     /// number or are safe to repeat.
     static var storesResult: Bool { get }
 
+    /// Whether this value needs a stored result. It is `storesResult`, unless the value is safe to
+    /// repeat.
+    var needsStoredResult: Bool { get }
+
     /// Whether the command is accepted even when disk space is critical, as a last resort for
     /// freeing space.
     static var isUrgent: Bool { get }
@@ -73,6 +77,7 @@ package protocol CommandPayload: Versioned {
 
 extension CommandPayload {
     package static var storesResult: Bool { true }
+    package var needsStoredResult: Bool { Self.storesResult }
     package static var isUrgent: Bool { false }
     package var mayWait: Bool { false }
     package static var introduced: FeatureLevel { .lowest }

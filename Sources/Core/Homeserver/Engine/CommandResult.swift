@@ -10,6 +10,9 @@ package enum CommandResult: Hashable, Sendable {
     /// The device that logged in.
     case device(DeviceID)
     case text(String)
+    /// The results of the commands of a `CommandBatch`, with nil for each that had no effect and
+    /// must be submitted again. This case is never stored.
+    case batch([CommandResult?])
 
     package var encoded: [UInt8] {
         var writer = ByteWriter(reserving: 64)
@@ -27,6 +30,10 @@ package enum CommandResult: Hashable, Sendable {
         case .text(let text):
             writer.u8(4)
             writer.string(text)
+        case .batch(let results):
+            writer.u8(5)
+            writer.varint(results.count)
+            for result in results { writer.blob(result?.encoded ?? []) }
         }
         return writer.bytes
     }
@@ -39,6 +46,14 @@ package enum CommandResult: Hashable, Sendable {
         case 2: self = .room(try reader.string())
         case 3: self = .device(try reader.string())
         case 4: self = .text(try reader.string())
+        case 5:
+            var results: [CommandResult?] = []
+            for _ in 0..<(try reader.count(limit: CommandBatch.itemsMax)) {
+                let item = Array(try reader.blob())
+                guard item.first != 5 else { throw .invalid("nested results") }
+                results.append(item.isEmpty ? nil : try CommandResult(item))
+            }
+            self = .batch(results)
         case let other: throw .unknownKind(UInt64(other))
         }
         try reader.expectEnd()

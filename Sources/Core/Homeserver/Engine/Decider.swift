@@ -127,7 +127,7 @@ package struct Decider: Sendable {
         with draft: AuditEntryDraft? = nil,
         _ context: DecisionContext
     ) throws -> Decision {
-        if Payload.storesResult, let known = try earlierResult(to: command, context) {
+        if payload.needsStoredResult, let known = try earlierResult(to: command, context) {
             return known
         }
         if let rejection = space.rejection(of: payload) { return .rejected(rejection) }
@@ -137,7 +137,7 @@ package struct Decider: Sendable {
         let decision = try payload.decide(in: &self, context)
         guard case .append(var facts, let result) = decision else { return decision }
         if let draft { facts += try auditFacts(draft, of: payload, facts, context) }
-        if Payload.storesResult {
+        if payload.needsStoredResult {
             let lifetime = min(command.resultLifetime, limits.resultMilliseconds)
             facts.append(
                 .commandCompleted(

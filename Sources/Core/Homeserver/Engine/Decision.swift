@@ -30,6 +30,8 @@ package struct DecisionContext: Sendable {
     package var visible: LogIndex
     /// The timestamp that a bridge chose for the new events.
     var backdatedTo: WallTime?
+    /// The number of events that earlier messages of a `MessageBundle` have added to the entry.
+    var eventCount = 0
     package init(
         now: WallTime,
         logTime: WallTime,

@@ -1,6 +1,6 @@
 package import Primitives
 
-/// The codec for the body of a log entry, which contains the facts of one command in order.
+/// The codec for the body of a log entry, which contains the facts of one decision in order.
 package enum EntryBody {
     package static let version: UInt8 = 1
     /// The maximum number of facts in one entry. A user in about this many rooms can still change

@@ -54,7 +54,7 @@ extension FactPayload {
 package struct FactPosition: Sendable {
     /// The index of the entry that contains the fact.
     package var index: LogIndex
-    /// The number of events that precede the fact in the entry.
+    /// The number of events and to-device messages that precede the fact in the entry.
     package var ordinal: Int
 
     /// The stream position that an event at this position receives.

@@ -91,6 +91,9 @@ package struct Projector: Sendable {
                 try event.apply(into: &self, at: position)
                 position.ordinal += 1
             case .commandCompleted(let completion): try completion.apply(into: &self, at: position)
+            case .toDeviceSent(let sent):
+                try sent.apply(into: &self, at: position)
+                position.ordinal += sent.deliveries.count
             case .receiptsSet(let set): try set.apply(into: &self, at: position)
             default: try fact.payload.apply(into: &self, at: position)
             }

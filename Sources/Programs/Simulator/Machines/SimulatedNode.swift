@@ -334,7 +334,20 @@ final class NodeProcess {
         for client: Int,
         attempt: UInt64
     ) {
-        node.submit(command, to: partition) { [output, service = readPath?.service] outcome in
+        var submitted = command
+        // A retry must find the result of an earlier attempt, whether or not that was in a batch.
+        if attempt.isMultiple(of: 2), node.featureLevel.sharesEntries,
+            let item = CommandBatch.Item(command)
+        {
+            submitted.action = .commandBatch(CommandBatch(items: [item]))
+        }
+        node.submit(submitted, to: partition) { [output, service = readPath?.service] received in
+            let outcome: CommandOutcome =
+                if case .completed(.batch(let results), let index) = received {
+                    results[0].map { .completed($0, index) } ?? .unavailable("omitted from a batch")
+                } else {
+                    received
+                }
             if let user, case .completed(_, let index) = outcome {
                 service?.recordWrite(command.action, by: user, in: partition, at: index)
             }

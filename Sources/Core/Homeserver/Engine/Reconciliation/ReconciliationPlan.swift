@@ -49,7 +49,11 @@ package struct ReconciliationPlan {
                 if sequence > received[target] ?? .max { messages.append(ByteReader(message)) }
                 return true
             }
-            return try messages.indices.map { try Fact(from: &messages[$0]) }
+            return try messages.indices.flatMap { index -> [Fact] in
+                let message = try Fact(from: &messages[index])
+                guard case .messageBundle(let bundle) = message else { return [message] }
+                return bundle.messages.map(\.fact)
+            }
         }
     }
 

@@ -51,11 +51,13 @@ extension Decider {
     /// Returns facts that queue a `DeviceListChanged` for every room to which the user is joined or
     /// invited.
     func broadcastDeviceList(of userID: UserID) throws -> [Fact] {
-        try rows.memberships(userID).filter { ["join", "invite"].contains($0.row.membership) }
+        let facts = try rows.memberships(userID)
+            .filter { ["join", "invite"].contains($0.row.membership) }
             .map { roomID, _ in
                 DeviceListChanged(userID: userID, roomID: roomID)
                     .queued(for: map.partition(of: roomID))
             }
+        return try bundlingMessages(in: facts)
     }
 
     /// Returns the facts that log devices out and cancel their delayed events. The user's rooms are

@@ -219,7 +219,7 @@ extension Decider {
         return text.dropFirst(PDU.saltCount)
     }
 
-    /// Appends an event that is the only one in its log entry to an existing room.
+    /// Appends the only event of a command or message to an existing room.
     mutating func append(
         _ draft: EventIntent,
         by author: EventAuthor,
@@ -228,7 +228,7 @@ extension Decider {
     ) throws -> Result<[Fact], Refusal> {
         // Removing the head from the dictionary while it changes avoids a copy-on-write.
         rooms[head.roomID] = nil
-        let made = try append(draft, by: author, to: &head, ordinal: 0, context)
+        let made = try append(draft, by: author, to: &head, ordinal: context.eventCount, context)
         if case .success = made { head.lastIndex = context.nextIndex }
         rooms[head.roomID] = head
         return made

@@ -12,7 +12,7 @@ extension ToDeviceSent {
         try rows.removeWaiting(dropped, of: userID, isDropped: true)
         for (ordinal, delivery) in deliveries.enumerated() {
             let row = ToDeviceRow(sender: sender, type: type, sealed: delivery.sealed)
-            let position = StreamPosition(place.index, ordinal)
+            let position = StreamPosition(place.index, place.ordinal + ordinal)
             func count(_ counts: inout DeviceCountsRow) {
                 counts.waiting += 1
                 counts.waitingBytes += UInt64(row.sealed.count)
@@ -31,7 +31,7 @@ extension ToDeviceSent {
             }
         }
         rows.notify(.user(userID: userID, .deviceCounts))
-        let last = StreamPosition(place.index, deliveries.indices.last ?? 0)
+        let last = StreamPosition(place.index, place.ordinal + (deliveries.indices.last ?? 0))
         rows.notify(.toDevice(userID: userID, sender: sender, position: last))
     }
 }

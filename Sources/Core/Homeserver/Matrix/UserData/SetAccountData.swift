@@ -11,6 +11,10 @@ extension SetAccountData {
     package var bytesRecorded: Int { content.count + Command.entryOverheadBytes }
     package var mayWait: Bool { type == "m.fully_read" }
 
+    /// A repeated conditional write is rejected. The sender of a read marker then finds that the
+    /// marker has already moved.
+    package var needsStoredResult: Bool { replacing == nil || type != "m.fully_read" }
+
     /// No scope is used. In-flight entries are not counted yet, so concurrent commands may slightly
     /// exceed the limit.
     package var scopes: [ByteString] { [] }
