@@ -23,27 +23,7 @@ extension Endpoint {
         let commands = try call.claims(try call.body().requiredObject("one_time_keys"))
             .filter { isVisible($0.userID) }
         let keys = try await call.keyView(of: commands.map(\.userID))
-        let rooms = Set(try keys.view.rooms(of: call.user))
-        // A cut that begins now must not delay each batch of users again.
-        let hasLostLink = Atomic(false)
-        let outcomes = await call.forEach(commands) { command in
-            let owner = command.userID
-            guard !keys.unavailable.contains(owner) else { throw MatrixError.keysUnavailable }
-            // The keys of a deactivated user are kept only for a reactivation.
-            if try keys.view.account(owner)?.isDeactivated == true { return (owner, "{}") }
-            let isDistant = call.isDistant(call.partition(of: owner))
-            if !keys.unconfirmed.contains(owner),
-                !isDistant || !hasLostLink.load(ordering: .relaxed)
-            {
-                do {
-                    return (owner, try await call.claim(command, in: keys.view, joinedRooms: rooms))
-                } catch let error as MatrixError where isDistant && error.status == 503 {
-                    hasLostLink.store(true, ordering: .relaxed)
-                }
-            }
-            // Only the leader can give out a one-time key at most once.
-            return (owner, try keys.view.fallbackKeys(for: command))
-        }
+        let outcomes = try await call.claim(commands, from: keys)
         // Omit users whose claims failed, because the other users' keys have already been claimed.
         let claimed = outcomes.compactMap { try? $0.get() }
         // An error would stop the client from sending to the room until the other region returns.
@@ -98,7 +78,60 @@ extension Call {
         return commands
     }
 
-    /// Claims the keys of one user, and returns them as JSON.
+    /// Claims the keys of several users, and returns the JSON of each user's keys, in any order.
+    fileprivate func claim(
+        _ requested: [ClaimKeys],
+        from keys: KeyView
+    ) async throws -> [Result<(UserID, String), any Error>] {
+        var outcomes: [Result<(UserID, String), any Error>] = []
+        var pending: [(claim: ClaimKeys, wait: UInt64?)] = []
+        var roomMates = try RoomMates(of: user, in: keys.view)
+        for claim in requested {
+            let owner = claim.userID
+            do {
+                guard !keys.unavailable.contains(owner) else { throw MatrixError.keysUnavailable }
+                // The keys of a deactivated user are kept only for a reactivation.
+                if try keys.view.account(owner)?.isDeactivated == true {
+                    outcomes.append(.success((owner, "{}")))
+                } else if keys.unconfirmed.contains(owner) {
+                    // Only the leader can give out a one-time key at most once.
+                    outcomes.append(.success((owner, try keys.view.fallbackKeys(for: claim))))
+                } else if let limited = try applyLimits(to: claim, in: keys.view, &roomMates) {
+                    pending.append(limited)
+                } else {
+                    outcomes.append(.success((owner, "{}")))
+                }
+            } catch {
+                outcomes.append(.failure(error))
+            }
+        }
+        let commands = pending.map { claim, _ in
+            let command = gateway.commands.command(for: .claimKeys(claim))
+            return RoutedCommand(command, to: partition(of: claim.userID))
+        }
+        // A cut that begins now must not delay each batch of users again.
+        let hasLostLink = Atomic(false)
+        let results = await performAll(commands) { routed in
+            guard self.isDistant(routed.partition) else {
+                return try await self.gateway.perform(routed.command, in: routed.partition)
+            }
+            guard !hasLostLink.load(ordering: .relaxed) else { throw MatrixError.keysUnavailable }
+            do throws(MatrixError) { return try await self.submitToOtherRegion(routed) } catch {
+                if error.status == 503 { hasLostLink.store(true, ordering: .relaxed) }
+                throw error
+            }
+        }
+        return outcomes
+            + zip(pending, results).map { limited, result in
+                let (claim, wait) = limited
+                return Result {
+                    (claim.userID, try claimedKeys(of: claim, result, wait: wait, in: keys.view))
+                }
+            }
+    }
+
+    /// Returns the part of a claim that the rate limits allow, or nil if no device remains. If the
+    /// caller is above a limit, the result includes the milliseconds to wait.
     ///
     /// Above the rate limit for this pair of users, the caller receives only fallback keys. The
     /// caller can then still encrypt, but cannot use up the one-time keys that other users need.
@@ -107,20 +140,18 @@ extension Call {
     ///
     /// These limits refill while a device is offline. A device without a fallback key would become
     /// unreachable, so its last keys have a further limit that refills 1,000 times more slowly.
-    fileprivate func claim(
-        _ requested: ClaimKeys,
+    private func applyLimits(
+        to requested: ClaimKeys,
         in view: ReadView,
-        joinedRooms: Set<RoomID>
-    ) async throws -> String {
+        _ roomMates: inout RoomMates
+    ) throws -> (claim: ClaimKeys, wait: UInt64?)? {
         var command = requested
         var wait: UInt64?
         // Clients keep asking for devices that have no keys, so those requests do not count.
         if try view.hasOneTimeKey(for: command) {
             let pair: ByteString = "\(user) \(command.userID)"
             wait = gateway.limiter.take(.keyClaim, pair, now: .now)
-            if wait == nil, command.userID != user,
-                joinedRooms.isDisjoint(with: try view.rooms(of: command.userID))
-            {
+            if wait == nil, command.userID != user, try !roomMates.contains(command.userID) {
                 let unrelated: ByteString = "unrelated \(command.userID)"
                 wait = gateway.limiter.take(.keyClaim, unrelated, cost: 0.5, now: .now)
             }
@@ -131,12 +162,27 @@ extension Call {
             {
                 // Status 429 would make the client wait for days, even after an upload of keys.
                 command.requests.removeAll(where: reserved.contains)
-                if command.requests.isEmpty { return "{}" }
+                if command.requests.isEmpty { return nil }
             }
         } else {
             command.isFallbackOnly = true
         }
-        guard case .text(let keys) = try await submit(command) else { return "{}" }
+        return (command, wait)
+    }
+
+    /// Returns the JSON of the keys that a claim has received.
+    private func claimedKeys(
+        of claim: ClaimKeys,
+        _ result: Result<CommandResult, any Error>,
+        wait: UInt64?,
+        in view: ReadView
+    ) throws -> String {
+        if case .failure(let error as MatrixError) = result, error.status == 503,
+            isDistant(partition(of: claim.userID))
+        {
+            return try view.fallbackKeys(for: claim)
+        }
+        guard case .text(let keys) = try result.get() else { return "{}" }
         if keys == "{}", let wait {
             throw MatrixError.limitExceeded(retryAfterMilliseconds: Int64(clamping: wait))
         }
@@ -150,15 +196,11 @@ extension Call {
         return keys
     }
 
-    /// Performs a claim. A claim in another region is retried only briefly.
-    private func submit(_ claim: ClaimKeys) async throws -> CommandResult {
-        let partition = partition(of: claim.userID)
-        guard isDistant(partition) else {
-            return try await perform(.claimKeys(claim), in: partition)
-        }
-        try limit(.bytesPerDay, cost: Double(claim.bytesRecorded))
-        let commands = gateway.commands
-        let command = commands.command(for: .claimKeys(claim))
+    /// Submits claims to another region, where they are retried only briefly.
+    private func submitToOtherRegion(
+        _ routed: RoutedCommand
+    ) async throws(MatrixError) -> CommandResult {
+        let (commands, command, partition) = (gateway.commands, routed.command, routed.partition)
         // An attempt without a response ends after about the whole timeout.
         let lastAttempt = MonotonicTime.now.adding(
             milliseconds: KeyView.distantTimeoutMilliseconds / 2

@@ -1,3 +1,4 @@
+import Commands
 import GatewayCore
 import HTTPService
 import Homeserver
@@ -23,42 +24,63 @@ extension Endpoint {
         let isVisible = try await call.keyUserFilter()
         let messages = try call.messages(of: ByteString(type), try body.requiredObject("messages"))
             .filter { isVisible($0.target) }
-        let sent = await call.forEach(messages) { message in
-            guard let (action, partition) = try await call.route(message) else { return }
-            // Each recipient has its own command ID, so a retry reaches the missed recipients and
-            // none twice.
-            let command = Command(
-                id: call.commandID("sendToDevice/" + type, message.target, transaction),
-                resultLifetime: Command.clientLifetime,
-                action: action
-            )
-            _ = try await call.perform(command, in: partition)
+        var (commands, unknown) = ([RoutedCommand](), [SendToDevice]())
+        var refusal: (any Error)?
+        let view = call.gateway.reading.localView()
+        for message in messages {
+            do {
+                let routed = try call.route(message, transaction, in: view)
+                if let routed { commands.append(routed) } else { unknown.append(message) }
+            } catch {
+                refusal = error
+            }
         }
-        for outcome in sent { try outcome.get() }
+        // Each of these recipients needs a read barrier, which must not delay the others.
+        async let late = call.forEach(unknown) { message in
+            guard message.target.server == call.user.server else { return }
+            let view = try await call.latest(message.target)
+            guard let routed = try call.route(message, transaction, in: view) else { return }
+            _ = try await call.perform(routed.command, in: routed.partition)
+        }
+        let sent = await call.performAll(commands) {
+            try await call.gateway.perform($0.command, in: $0.partition)
+        }
+        for outcome in await late { try outcome.get() }
+        for outcome in sent { _ = try outcome.get() }
+        if let refusal { throw refusal }
         return .empty
     }
 }
 
 extension Call {
-    /// Returns the command for one recipient and its partition, or nil if the recipient is known
-    /// not to exist.
-    fileprivate func route(_ message: SendToDevice) async throws -> (Command.Action, PartitionID)? {
-        let (recipient, reading) = (message.target, gateway.reading)
-        if reading.readsLocally || isDistant(partition(of: recipient)) {
-            guard recipient.server == user.server else { return nil }
+    /// Returns the command for one recipient, or nil if its route depends on an account that `view`
+    /// lacks.
+    fileprivate func route(
+        _ message: SendToDevice,
+        _ transaction: ByteString,
+        in view: ReadView
+    ) throws -> RoutedCommand? {
+        let recipient = message.target
+        // Each recipient has its own command ID, so a retry reaches the missed recipients and none
+        // twice.
+        var command = Command(
+            id: commandID("sendToDevice/" + message.type.raw, recipient, transaction),
+            resultLifetime: Command.clientLifetime,
+            action: .sendToDevice(message)
+        )
+        if gateway.reading.readsLocally || isDistant(partition(of: recipient)) {
             // Only an existing account has a fixed partition. A guess could send two messages on
             // different paths, where one overtakes the other.
-            var account = try reading.localView().account(recipient)
-            if account == nil { account = try await latest(recipient).account(recipient) }
-            guard let account else { return nil }
+            guard let account = try view.account(recipient) else { return nil }
             let target = partition(of: recipient)
             if isDistant(target) {
-                try reading.localView().checkInboxes(for: message)
+                try view.checkInboxes(for: message)
                 let queued = QueueToDevice(message, for: target, keyID: account.keyID)
-                return (.queueToDevice(queued), partition(of: user))
+                command.action = .queueToDevice(queued)
+                return RoutedCommand(command, to: partition(of: user))
             }
         }
-        return (.sendToDevice(message), partition(of: recipient))
+        return RoutedCommand(command, to: partition(of: recipient))
     }
 
     fileprivate func messages(
