@@ -78,6 +78,7 @@ package final class Gateway: Sendable {
         let timers = TimerQueue()
         self.pool = pool
         self.timers = timers
+        reading.toDeviceCleaner.pause { timers.schedule(afterMilliseconds: $0, $1, ifStopped: $1) }
         executor = RequestExecutor(pool)
         commands = CommandClient(
             node: node,

@@ -49,16 +49,27 @@ extension ReadService {
             // A write is acknowledged only after its rows have been written.
             isAlwaysCurrent: { node.isSingleNode },
             presence: presence,
-            deleteToDevice: { taken, done in
-                let command = Command(
-                    id: node.mintCommandID(),
-                    resultLifetime: 0,
-                    action: .acknowledgeToDevice(taken)
-                )
-                // The result is ignored, because the next sync finds any messages that remain.
-                node.submit(command, to: node.partition(of: taken.userID)) { _ in done() }
-            },
+            deleteToDevice: { node.submit($0, $1) },
             failed: failed
         )
+    }
+}
+
+extension Node {
+    fileprivate func submit(
+        _ deletions: [AcknowledgeToDevice],
+        _ done: @escaping @Sendable ([Int]) -> Void
+    ) {
+        let commands = deletions.map {
+            RoutedCommand(
+                Command(id: mintCommandID(), resultLifetime: 0, action: .acknowledgeToDevice($0)),
+                to: partition(of: $0.userID)
+            )
+        }
+        let groups = CommandBatch.groups(of: commands, at: featureLevel, mintID: mintCommandID)
+        for (routed, offsets) in groups {
+            // The result is ignored, because the next sync finds any messages that remain.
+            submit(routed.command, to: routed.partition) { _ in done(offsets) }
+        }
     }
 }

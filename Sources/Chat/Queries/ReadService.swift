@@ -61,7 +61,7 @@ package final class ReadService: Sendable {
     private let isAlwaysCurrent: @Sendable () -> Bool
     /// The presence state, or nil if presence is disabled.
     package let presence: PresenceTracker?
-    let toDeviceCleaner: ToDeviceCleaner
+    package let toDeviceCleaner: ToDeviceCleaner
     let inboxUsage = Mutex(InboxUsageCache())
     private let failed: @Sendable (any Error) -> Void
 
@@ -72,8 +72,8 @@ package final class ReadService: Sendable {
     /// - Parameter isAlwaysCurrent: Returns whether the local rows contain every acknowledged
     ///   write, in which case no read barrier is needed.
     /// - Parameter presence: The presence state, or nil if presence is disabled.
-    /// - Parameter deleteToDevice: Deletes delivered to-device messages, and calls back when the
-    ///   command has been decided.
+    /// - Parameter deleteToDevice: Deletes delivered to-device messages, and calls back when their
+    ///   commands have been decided.
     /// - Parameter failed: Receives the cause of a read failure. The client receives only a generic
     ///   error.
     package init(
@@ -89,7 +89,7 @@ package final class ReadService: Sendable {
         freshness: ReplicaFreshness = .singleNode,
         isAlwaysCurrent: @escaping @Sendable () -> Bool = { false },
         presence: PresenceTracker? = nil,
-        deleteToDevice: @escaping ToDeviceCleaner.DeleteMessages = { _, done in done() },
+        deleteToDevice: @escaping ToDeviceCleaner.DeleteMessages = { $1(Array($0.indices)) },
         failed: @escaping @Sendable (any Error) -> Void = { _ in }
     ) {
         self.settings = settings

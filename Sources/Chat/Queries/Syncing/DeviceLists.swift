@@ -181,10 +181,11 @@ extension SyncFetch {
         limit: Int = SyncFetch.messagesMax
     ) throws -> Bool {
         let known = last
+        let acknowledged = view.service.toDeviceCleaner.acknowledged(by: sync.requester)
         var delivered: [StreamPosition] = []
         var bytes = 0
         try view.reader(sync.account).toDevice(user, sync.requester.deviceID) { position, row in
-            guard position > known else {
+            guard position > known, !acknowledged.contains(position) else {
                 delivered.append(position)
                 return delivered.count < AcknowledgeToDevice.positionsMax
             }

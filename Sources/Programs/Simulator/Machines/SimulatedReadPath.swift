@@ -55,6 +55,7 @@ final class SimulatedReadPath: Sendable {
             output.change { $0.timers.append(timer) }
             return { isWanted.change { $0 = false } }
         }
+        service.toDeviceCleaner.pause { _ = schedule($0, $1) }
         syncs = SyncWaiter(
             service: service,
             limits: scenario?.limits ?? SyncWaiter.Limits(),
