@@ -42,9 +42,9 @@ struct ToDeviceCleanerTests {
         #expect(host.take() == [])
         host.fireTimers()
         #expect(host.take() == [[2, 2, 2]])
-        // A backlog does not wait, because a sync reads no further.
-        acknowledge(AcknowledgeToDevice.positionsMax, by: 0)
-        #expect(host.take() == [[AcknowledgeToDevice.positionsMax]])
+        // A full page of a backlog does not wait.
+        acknowledge(100, by: 0)
+        #expect(host.take() == [[100]])
         host.fireTimers()
         acknowledge(1, by: 2)
         #expect(host.take() == [[1]])

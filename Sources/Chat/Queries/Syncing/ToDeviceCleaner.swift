@@ -50,8 +50,8 @@ package final class ToDeviceCleaner: Sendable {
             let new = positions.filter { state.undeleted[device, default: []].insert($0).inserted }
             guard !new.isEmpty else { return (false, false) }
             state.collected[device, default: []] += new
-            // A sync reads no further than this number of acknowledged messages.
-            let isFull = state.undeleted[device]?.count ?? 0 >= AcknowledgeToDevice.positionsMax
+            // A sync skips only a few pages of acknowledged messages, so a backlog must not wait.
+            let isFull = state.collected[device, default: []].count >= SyncFetch.messagesMax
             return (!exchange(&state.isPausing, with: true), isFull)
         }
         if isIdle || isFull { submitCollected() }

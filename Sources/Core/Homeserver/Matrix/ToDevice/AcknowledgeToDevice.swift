@@ -2,7 +2,7 @@ package import Primitives
 import Projections
 
 extension AcknowledgeToDevice {
-    /// The maximum number of messages in one command.
+    /// The maximum number of messages that one pass over an inbox acknowledges.
     package static let positionsMax = 500
 
     package static var storesResult: Bool { false }
