@@ -68,7 +68,8 @@ package final class DeliveryWatch: Sendable {
                     state.devices.recordMessage(from: sender, to: user, at: position)
                     state.devices.partitions.insert(directory.partition(of: user))
                     hasWork = true
-                case .user(let user, .devices) where ownsDevices(of: user):
+                case .user(let user, .devices) where ownsDevices(of: user),
+                    .user(let user, .deviceCounts) where ownsDevices(of: user):
                     state.devices.partitions.insert(directory.partition(of: user))
                 case .keysClaimed(let user) where ownsDevices(of: user):
                     state.devices.staleKeyCounts.insert(user)

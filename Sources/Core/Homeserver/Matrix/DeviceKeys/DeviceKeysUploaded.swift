@@ -46,7 +46,7 @@ extension DeviceKeysUploaded {
         }
         for name in forgotten { rows.delete(rows.keys.oneTimeKeyName(userID, deviceID, name)) }
         rows.putDeviceCounts(counts, device)
-        rows.notify(.user(userID: userID, .devices))
+        rows.notify(.user(userID: userID, published.isEmpty ? .deviceCounts : .devices))
     }
 }
 

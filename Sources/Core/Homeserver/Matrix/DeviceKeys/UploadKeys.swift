@@ -55,11 +55,7 @@ extension UploadKeys {
                 )
             )
         }
-        let known = Dictionary(
-            try rows.named(rows.keys.oneTimeKeyNames(userID, deviceID), as: ByteString.self).map {
-                ($0.name, $0.row)
-            }
-        ) { $1 }
+        let known = try knownNames(in: &decider)
         let added = oneTime.filter { known[$0.name] == nil }
         let conflict = oneTime.first { known[$0.name].map(\.digest) ?? $0.digest != $0.digest }
         let counts = try rows.deviceCounts(userID, deviceID)
