@@ -95,6 +95,11 @@ package enum ItemSealer {
         try open(sealed[...], for: binding, with: key)
     }
 
+    /// Returns the length of the item's plaintext, without authenticating the item.
+    package static func plaintextCount(of sealed: ArraySlice<UInt8>) throws(SealError) -> Int {
+        try sealed.count - overhead - (keyIDs(of: sealed).generation == .none ? 0 : 8)
+    }
+
     /// Returns the ID of the user key that decrypts the item.
     package static func keyID(of sealed: ArraySlice<UInt8>) throws(SealError) -> KeyID {
         try keyIDs(of: sealed).user

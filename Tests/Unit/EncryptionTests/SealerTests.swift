@@ -153,6 +153,7 @@ struct ItemSealerTests {
         #expect(sealed.count == text.count + ItemSealer.overhead)
         #expect(try ItemSealer.open(sealed, for: binding, with: user) == text)
         #expect(try ItemSealer.keyID(of: sealed[...]) == user.id)
+        #expect(try ItemSealer.plaintextCount(of: sealed[...]) == text.count)
         let again = ItemSealer.seal(text, for: binding, with: user, salt: counting(from: 41, 16))
         #expect(again.suffix(text.count + 16) != sealed.suffix(text.count + 16))
     }
@@ -330,6 +331,7 @@ struct GenerationSealerTests {
             + "2c79ec7f1674326e47d68a077ff19d1477032cf38f3b97374616525a34bfb0ff"
             + "243775d2fdd33bbd352c838e13c343dd8f26e869cf91b676fbf7c0"
         #expect(sealed == hex(golden))
+        #expect(try ItemSealer.plaintextCount(of: sealed[...]) == text.count)
         #expect(open(sealed, rotated) == text)
         #expect(stolen.allSatisfy { open(sealed, $0) == nil })
         #expect(damaged(sealed).allSatisfy { open($0, rotated) == nil })

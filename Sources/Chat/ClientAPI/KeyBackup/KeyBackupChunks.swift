@@ -24,7 +24,7 @@ extension Call {
             while !measured.isFinished {
                 gateway.countAsRequest(by: user)
                 await Task.yield()
-                let size = try measured.next().count
+                let size = try measured.next(isMeasuring: true).count
                 (count, largest) = (count + size, max(largest, size))
             }
             return HTTPResponse(
@@ -70,7 +70,8 @@ private struct KeyBackupChunks: Sendable {
     var openRoom: RoomID?
     var isFinished = false
 
-    mutating func next() throws -> [UInt8] {
+    /// - Parameter isMeasuring: Whether only the length of the chunk matters.
+    mutating func next(isMeasuring: Bool = false) throws -> [UInt8] {
         let (rooms, sessions) = (Array(#"{"rooms":{"#.utf8), Array(#"{"sessions":{"#.utf8))
         let namesRooms = room == nil
         var bytes: [UInt8] = last != nil ? [] : namesRooms ? rooms : sessions
@@ -78,7 +79,13 @@ private struct KeyBackupChunks: Sendable {
         func name(_ key: some ByteStringRepresentable) -> [UInt8] {
             JSONValue.string(key.raw).serialized() + [UInt8(ascii: ":")]
         }
-        last = try view.backedUpKeys(of: user, version, in: room, after: last) { id, key in
+        last = try view.backedUpKeys(
+            of: user,
+            version,
+            in: room,
+            after: last,
+            isMeasuring: isMeasuring
+        ) { id, key in
             if open == id.roomID {
                 bytes += ",".utf8
             } else if namesRooms {
@@ -86,7 +93,8 @@ private struct KeyBackupChunks: Sendable {
                 bytes += name(id.roomID) + sessions
             }
             open = id.roomID
-            bytes += name(id.sessionID) + key
+            bytes += name(id.sessionID)
+            bytes += key
         }
         (openRoom, isFinished) = (open, last == nil)
         if isFinished { bytes += (namesRooms && open != nil ? "}}}}" : "}}").utf8 }

@@ -23,18 +23,23 @@ extension ReadView {
     /// form in which clients uploaded them. A backup can contain millions of keys.
     ///
     /// - Parameter room: The room whose keys to read, or nil for all rooms.
+    /// - Parameter isMeasuring: Whether only the length of each key matters. Its `session_data` is
+    ///   then not decrypted, and consists of zeros.
     /// - Returns: The value of `last` for the next batch, or nil at the end.
     package func backedUpKeys(
         of userID: UserID,
         _ version: UInt64,
         in room: RoomID?,
         after last: BackedUpKeyID?,
+        isMeasuring: Bool = false,
         _ body: (BackedUpKeyID, _ key: [UInt8]) -> Void
     ) throws(MatrixError) -> BackedUpKeyID? {
         try mappingErrors {
             var (count, next) = (0, BackedUpKeyID?.none)
             try home(of: userID).backedUpKeys(of: userID, version, in: room, after: last) {
-                if let key = try encodedKey($1, $0, userID) { body($0, key) }
+                if let key = try encodedKey($1, $0, userID, isMeasuring: isMeasuring) {
+                    body($0, key)
+                }
                 count += 1
                 guard count == Self.keysPerBatch else { return true }
                 next = $0
@@ -79,11 +84,14 @@ extension ReadView {
     private func encodedKey(
         _ row: BackedUpKeyRow,
         _ id: BackedUpKeyID,
-        _ userID: UserID
+        _ userID: UserID,
+        isMeasuring: Bool = false
     ) throws -> [UInt8]? {
-        guard let data = try decryptor.decrypt(row.data, for: .backedUpKey(userID, id)) else {
-            return nil
-        }
+        let data =
+            try isMeasuring
+            ? decryptor.plaintextCount(of: row.data).map { [UInt8](repeating: 0, count: $0) }
+            : decryptor.decrypt(row.data, for: .backedUpKey(userID, id))
+        guard let data else { return nil }
         var writer = JSONWriter(reserving: data.count + 96)
         writer.object { writer in
             writer.member("first_message_index", Int64(clamping: row.firstMessageIndex))

@@ -208,6 +208,14 @@ package final class EventDecryptor: Sendable {
         return try DelayedEvent(plaintext: bytes)
     }
 
+    /// Returns the length of what `decrypt` returns for an account item, without decrypting it.
+    func plaintextCount(of sealed: [UInt8]) throws -> Int? {
+        if sealed.isEmpty { return nil }
+        let ids = try ItemSealer.keyIDs(of: sealed[...])
+        guard try userKey(ids.user, in: ids.generation) != nil else { return nil }
+        return try ItemSealer.plaintextCount(of: sealed[...])
+    }
+
     /// Decrypts an account item. Returns nil if the user's key was destroyed.
     func decrypt(_ sealed: [UInt8], for binding: ItemBinding) throws -> [UInt8]? {
         if sealed.isEmpty { return nil }
