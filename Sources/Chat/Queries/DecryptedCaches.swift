@@ -3,6 +3,7 @@
 final class DecryptedCaches: Sendable {
     let renderer: EventRenderer
     let accounts: AccountCache
+    let deviceKeys: DeviceKeyCaches
     let filters: FilterCache
     let unread: UnreadCounter
     let directory: DirectoryCache
@@ -18,6 +19,7 @@ final class DecryptedCaches: Sendable {
         renderer: EventRenderer,
         filters: FilterCache,
         accounts: AccountCache,
+        deviceKeys: DeviceKeyCaches,
         sortKeys: RoomSortKeyCache,
         unread: UnreadCounter,
         tails: RoomTailCache,
@@ -28,6 +30,7 @@ final class DecryptedCaches: Sendable {
         self.renderer = renderer
         self.filters = filters
         self.accounts = accounts
+        self.deviceKeys = deviceKeys
         self.sortKeys = sortKeys
         self.unread = unread
         self.tails = tails
@@ -39,6 +42,7 @@ final class DecryptedCaches: Sendable {
     func removeAll() {
         renderer.clearCaches()
         accounts.removeAll()
+        deviceKeys.removeAll()
         filters.removeAll()
         unread.removeAll()
         directory.removeAll()

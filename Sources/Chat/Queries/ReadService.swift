@@ -113,6 +113,7 @@ package final class ReadService: Sendable {
             ),
             filters: FilterCache(bytes: settings.caches.bytes(for: .filters)),
             accounts: AccountCache(bytes: settings.caches.bytes(for: .accounts)),
+            deviceKeys: DeviceKeyCaches(bytes: settings.caches.bytes(for: .deviceKeys)),
             sortKeys: RoomSortKeyCache(
                 max: settings.caches.entries(for: .roomSortKeys, bytesEach: 96)
             ),
@@ -220,10 +221,7 @@ package final class ReadService: Sendable {
         in partitions: Set<PartitionID>,
         _ consistency: ReadConsistency
     ) async throws -> ReadView {
-        if isAlwaysCurrent() {
-            let view = view()
-            if view.store.withheld.isDisjoint(with: partitions) { return view }
-        }
+        if let view = viewWithoutBarrier(of: partitions) { return view }
         let trace = RequestTrace.beginSpan(.barrier)
         defer { trace?.endSpan() }
         let error: NodeError? = await withCheckedContinuation { continuation in
@@ -236,6 +234,14 @@ package final class ReadService: Sendable {
             throw NodeError.unconfirmed
         }
         return view
+    }
+
+    /// Returns a view that contains all acknowledged writes in the partitions, or nil if that needs
+    /// a read barrier.
+    package func viewWithoutBarrier(of partitions: some Sequence<PartitionID>) -> ReadView? {
+        guard isAlwaysCurrent() else { return nil }
+        let view = view()
+        return view.store.withheld.isDisjoint(with: partitions) ? view : nil
     }
 
     /// Returns a view that contains all acknowledged writes in one partition.

@@ -16,7 +16,7 @@ package struct ReadView: Sendable {
     var eventLoopBudget: EventLoopBudget?
     /// Limits the memory of a sync response.
     var syncMemory: SyncMemory.Reservation?
-    /// False for `ReadService.syncFromRows`.
+    /// False for `ReadService.syncFromRows` and `withoutCaches`.
     var usesRoomTails = true
 
     var settings: ReadSettings { service.settings }

@@ -66,6 +66,7 @@ package final class ChangeFeed: Sendable {
             var woken: [Wake] = []
             for change in changes { state.apply(change, partition, applied, &woken) }
             state.setPublished(partition, applied)
+            state.recordAccountChanges(changes, at: applied)
             state.wakeMilestones(partition, &woken)
             state.evictRooms(above: Self.roomsMax)
             return state.effects(waking: woken)
@@ -308,6 +309,7 @@ extension ChangeFeed {
         var waiterCount = 0
         var waiterSerial: UInt64 = 0
         var messagesDropped = 0
+        var accounts: [UserID: AccountChangeIndexes] = [:]
         /// The slots of the rooms in which a user is typing.
         var typingRooms: Set<Int> = []
         var lastSweep = WallTime.zero
@@ -517,6 +519,11 @@ extension ChangeFeed {
                 subscriptions[id]?.rooms = rooms.compactMap { moved[$0] }
                 subscriptions[id]?.lastQuery = ([], [])
             }
+            raiseFloors()
+        }
+
+        /// Records that the changes up to the published positions are no longer known.
+        mutating func raiseFloors() {
             for offset in floors.indices where floors[offset] != nil {
                 floors[offset] = positions[offset]
             }

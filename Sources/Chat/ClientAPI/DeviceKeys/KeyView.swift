@@ -31,17 +31,25 @@ extension Call {
     }
 
     /// Returns the filter of `userFilter`, even if one of the caller's rooms is unreachable.
-    func keyUserFilter() async throws -> @Sendable (UserID) -> Bool {
-        try await with(.confirmedIfReachable).userFilter()
+    func keyUserFilter(among users: [UserID]? = nil) async throws -> @Sendable (UserID) -> Bool {
+        try await with(.confirmedIfReachable).userFilter(among: users)
     }
 
     /// Returns a view of the users' keys that is up to date for every partition that responds.
     func keyView(of users: [UserID]) async throws -> KeyView {
         let owners = Dictionary(grouping: users) { partition(of: $0) }
-        let failed = await forEach(Array(owners.keys)) { await confirm($0) ? nil : $0 }
+        if let view = gateway.reading.viewWithoutBarrier(of: owners.keys) {
+            return KeyView(view: view)
+        }
+        let confirmed = await confirm(Array(owners.keys))
         var keys = KeyView(view: gateway.reading.localView())
-        for case .success(let partition?) in failed {
-            let users = owners[partition] ?? []
+        for (partition, users) in owners {
+            // A closed partition may still lack a logout.
+            if confirmed[partition] == true,
+                isDistant(partition) || (try? keys.view.isClosed(partition)) == false
+            {
+                continue
+            }
             let usable = isDistant(partition) ? try keys.view.usersWithUsableKeys(users) : []
             keys.unconfirmed.formUnion(usable)
             keys.unavailable.formUnion(Set(users).subtracting(usable))
@@ -51,23 +59,35 @@ extension Call {
         return hasMoved ? try await keyView(of: users) : keys
     }
 
-    /// Runs a read barrier, and returns whether it succeeded in time.
-    private func confirm(_ partition: PartitionID) async -> Bool {
-        guard isDistant(partition) else {
-            return (try? await gateway.reading.latest(in: partition)) != nil
-        }
-        // A node needs several seconds to detect a cut, and longer to catch up after one.
+    /// Runs a read barrier for each partition, and returns whether each succeeded in time.
+    private func confirm(_ partitions: [PartitionID]) async -> [PartitionID: Bool] {
+        guard !partitions.isEmpty else { return [:] }
+        let trace = RequestTrace.beginSpan(.barrier)
+        defer { trace?.endSpan() }
         return await withCheckedContinuation { continuation in
-            let isFinished = Atomic(false)
-            let finish: @Sendable (Bool) -> Void = {
-                guard !isFinished.exchange(true, ordering: .relaxed) else { return }
-                continuation.resume(returning: $0)
+            let results = Mutex<[PartitionID: Bool]>([:])
+            let finish: @Sendable (PartitionID, Bool) -> Void = { partition, isConfirmed in
+                let all = results.withLock { results -> [PartitionID: Bool]? in
+                    guard results[partition] == nil else { return nil }
+                    results[partition] = isConfirmed
+                    return results.count == partitions.count ? results : nil
+                }
+                if let all { continuation.resume(returning: all) }
             }
-            let timeout = KeyView.distantTimeoutMilliseconds
-            let cancel = gateway.timers.schedule(afterMilliseconds: timeout) { finish(false) }
-            gateway.reading.catchUp(partition) {
-                cancel()
-                finish($0)
+            for partition in partitions {
+                guard isDistant(partition) else {
+                    gateway.reading.catchUp(partition) { finish(partition, $0) }
+                    continue
+                }
+                // A node needs several seconds to detect a cut, and longer to catch up after one.
+                let timeout = KeyView.distantTimeoutMilliseconds
+                let cancel = gateway.timers.schedule(afterMilliseconds: timeout) {
+                    finish(partition, false)
+                }
+                gateway.reading.catchUp(partition) {
+                    cancel()
+                    finish(partition, $0)
+                }
             }
         }
     }

@@ -24,9 +24,12 @@ extension Call {
     package var isExternal: Bool { authenticated?.session.isExternal == true }
 
     /// Returns a function that determines whether the caller may find a user.
-    package func userFilter() async throws -> @Sendable (UserID) -> Bool {
+    ///
+    /// - Parameter users: The only users that will be passed to the function, if they are known.
+    package func userFilter(among users: [UserID]? = nil) async throws -> @Sendable (UserID) -> Bool
+    {
         guard isExternal else { return { _ in true } }
-        let contacts = try await gateway.reading.contacts(of: user, consistency)
+        let contacts = try await gateway.reading.contacts(of: user, among: users, consistency)
         return { contacts.contains($0) }
     }
 

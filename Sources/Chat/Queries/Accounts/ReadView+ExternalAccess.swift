@@ -19,8 +19,12 @@ extension ReadView {
 extension ReadService {
     /// Returns a user and the members of the rooms that the user has joined or is invited to. The
     /// cost is linear in the number of those members.
+    ///
+    /// - Parameter candidates: The only users that matter to the caller. If they are few, the
+    ///   result omits the other members, and the cost does not depend on the size of the rooms.
     package func contacts(
         of user: UserID,
+        among candidates: [UserID]? = nil,
         _ consistency: ReadConsistency
     ) async throws -> Set<UserID> {
         let current = [Membership.join.name, Membership.invite.name]
@@ -29,11 +33,21 @@ extension ReadService {
         let view = try await latest(rooms, consistency)
         var found: Set = [user]
         // The account's partition records a removal later than the room does.
-        for room in rooms where try view.isJoinedOrInvited(user, in: room) {
-            found.formUnion(try view.room(room)?.currentMembers() ?? [])
+        for roomID in rooms where try view.isJoinedOrInvited(user, in: roomID) {
+            guard let room = try view.room(roomID) else { continue }
+            guard let candidates, candidates.count <= Self.contactLookupsMax else {
+                found.formUnion(try room.currentMembers())
+                continue
+            }
+            for other in candidates where !found.contains(other) {
+                if try ![.leave, .ban].contains(room.membership(of: other)) { found.insert(other) }
+            }
+            if candidates.allSatisfy(found.contains) { break }
         }
         return found
     }
+
+    private static let contactLookupsMax = 16
 
     /// Returns whether the local replicas have an external account, or could have one in a
     /// partition that is out of service. Deactivated accounts do not count.

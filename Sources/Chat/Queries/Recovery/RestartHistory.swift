@@ -1,6 +1,6 @@
 import ChangeFeeds
 import Homeserver
-import Primitives
+package import Primitives
 import Projections
 import Sync
 import Synchronization
@@ -96,7 +96,7 @@ extension ReadService {
 
 extension ReadView {
     /// Returns whether a partition has been restarted and is not reconciled yet.
-    func isClosed(_ partition: PartitionID) throws -> Bool {
+    package func isClosed(_ partition: PartitionID) throws -> Bool {
         try service.restarts().recovery(of: partition) > 0
             && reader(partition).reconciliation().lostTail != nil
     }

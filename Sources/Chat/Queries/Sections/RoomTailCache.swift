@@ -60,7 +60,8 @@ final class RoomTailCache: Sendable {
     }
 }
 
-/// A room's section that was built from the room's tail. It implies that the reader is a member.
+/// A room's section that was built from the room's tail. If the window has events or receipts,
+/// it implies that the reader is a member.
 struct CachedSection {
     /// Nil if there is nothing to send.
     let section: RoomSection?
@@ -91,6 +92,10 @@ extension ReadView {
             ),
             tail.start <= range.lowerBound, tail.head.lastExpiry <= until
         else { return nil }
+        // Only device lists have changed, so the reader's unread counts are not needed.
+        if tail.head.lastChange <= since, !request.isWanted {
+            return CachedSection(section: nil, receipts: tail.receipts, hasOnlyMessages: false)
+        }
         try eventLoopBudget?.spend(tail.work(in: range, filter: request.filter.filter))
         let rows = RoomRows(roomID, tail.room, reader, service.renderer)
         let counter = service.caches.unread

@@ -19,6 +19,8 @@ struct DeviceLists {
     /// The maximum number of departed users to examine. An omitted user is reported when the two
     /// users next share a room.
     static let departedMax = 500
+    /// The work of hashing an identifier, in the units of `EventLoopBudget`.
+    private static let workPerID = 32
 
     /// Records the device list changes of one room.
     ///
@@ -26,21 +28,26 @@ struct DeviceLists {
     /// - Parameter isNew: Whether the room is new to the client. All members of an encrypted room
     ///   then count as changed.
     /// - Parameter until: The inclusive end.
-    /// - Parameter lastKeyChange: An index after which no member's keys have changed, if known.
     mutating func note(
-        _ room: RoomRows,
+        _ roomID: RoomID,
         since: LogIndex?,
         isNew: Bool,
         until: LogIndex,
-        lastKeyChange: LogIndex? = nil
+        _ view: ReadView
     ) throws {
+        if let since, !isNew,
+            let changes = try view.cachedDeviceListChanges(in: roomID, since: since, until: until)
+        {
+            try view.eventLoopBudget?.spend(changes.count * Self.workPerID)
+            for change in changes { note(change.user, change.membership, in: roomID) }
+            return
+        }
+        guard let room = try view.rows(of: roomID) else { return }
         let reader = room.reader
         // Key changes count in every room, but membership changes only in encrypted rooms.
-        if lastKeyChange ?? until > since ?? .zero {
-            changed.formUnion(
-                try reader.deviceLists(in: room.room, since: since ?? .zero, until: until)
-            )
-        }
+        changed.formUnion(
+            try reader.deviceLists(in: room.room, since: since ?? .zero, until: until)
+        )
         guard try reader.state("m.room.encryption", in: room.room) != nil else { return }
         guard let since, !isNew else { return try addAllMembers(in: room) }
         let changes = try reader.stateChanges(
@@ -118,18 +125,24 @@ struct DeviceLists {
         into section: inout DeviceSection,
         for user: UserID,
         keyChanges: [UserID],
-        in rooms: Set<RoomID>,
+        in rooms: @autoclosure () -> [RoomID],
         _ view: ReadView
     ) throws {
         var changed = changed
         changed.remove(user)
         changed.formUnion(keyChanges)
         section.changed = changed.sorted()
+        guard !departed.isEmpty else { return }
+        let rooms = rooms()
         section.left = try departed.filter { other, gone in
             guard other != user, !changed.contains(other) else { return false }
-            return try view.rooms(of: other).allSatisfy {
-                !rooms.contains($0) || gone.contains($0)
+            try view.eventLoopBudget?.spend(rooms.count * Self.workPerID)
+            let cache = view.service.caches.deviceKeys.joinedRooms
+            let theirs = try view.cached(cache, of: other, \.lastMembership) {
+                let theirs = Set(try view.rooms(of: other))
+                return (theirs, 192 + 96 * theirs.count)
             }
+            return !rooms.contains { theirs?.contains($0) == true && !gone.contains($0) }
         }.map(\.key)
     }
 }
@@ -226,23 +239,12 @@ extension SyncFetch {
             case .join(let since, let until):
                 // A forged token can cause the log entry with the user's leave to be deferred.
                 guard entry.membership == .join else { continue }
-                let changes = view.service.feed.changeIndexes(
-                    of: entry.roomID,
-                    in: entry.partition,
-                    asOf: until
-                )
-                if view.usesRoomTails, let since, let changes,
-                    max(changes.lastDeviceList, changes.lastRecipients) <= since
-                {
-                    continue
-                }
-                guard let rows = try view.rows(of: entry.roomID) else { continue }
                 try lists.note(
-                    rows,
+                    entry.roomID,
                     since: self.since?[entry.partition],
                     isNew: since == nil,
                     until: until,
-                    lastKeyChange: changes?.lastDeviceList
+                    view
                 )
             case .leave(.some, let last) where entry.previous == .join:
                 guard let access = try view.roomAccess(to: entry.roomID, as: user) else { continue }
@@ -257,7 +259,7 @@ extension SyncFetch {
             into: &section,
             for: user,
             keyChanges: keyChanges,
-            in: Set(account.memberships.filter { $0.membership == .join }.map(\.roomID)),
+            in: account.memberships.filter { $0.membership == .join }.map(\.roomID),
             view
         )
     }

@@ -10,13 +10,14 @@ package struct CacheBudget: Sendable, Equatable {
         case stateBlocks, searchBlocks, events, history, initialSyncs
         case rooms, roomSortKeys, roomAccess
         case unreadCounts, pushEvents, pushRooms, defaultNotifications
-        case accounts, filters, sessions, lastResponses
+        case accounts, filters, sessions, lastResponses, deviceKeys
 
         fileprivate var percent: Int {
             switch self {
             // This is the only cache with an entry for each room of each user.
             case .unreadCounts: 26
-            case .stateBlocks: 17
+            case .stateBlocks: 13
+            case .deviceKeys: 4
             case .accounts: 12
             case .rooms: 9
             case .lastResponses: 8

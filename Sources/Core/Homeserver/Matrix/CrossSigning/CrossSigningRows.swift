@@ -107,7 +107,7 @@ extension StateReader {
     }
 
     /// Visits a user's signatures of one user's keys or of all keys, until `body` returns false.
-    func signatures(
+    package func signatures(
         by signer: UserID,
         of target: UserID? = nil,
         _ body: (KeySignature) -> Bool
