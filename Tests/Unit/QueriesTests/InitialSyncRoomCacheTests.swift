@@ -1,6 +1,8 @@
+import ChangeFeeds
 import Homeserver
 import MatrixModel
 import Primitives
+import Projections
 import Queries
 import Sync
 import Synchronization
@@ -11,6 +13,53 @@ private let room: RoomID = "!r:t"
 private let alice: UserID = "@alice:t"
 private let bob: UserID = "@bob:t"
 private let lazy = #"{"room":{"state":{"lazy_load_members":true},"timeline":{"limit":1}}}"#
+private let elementWeb = #"{"room":{"state":{"lazy_load_members":true}}}"#
+private let elementXState = """
+    [["m.room.name",""],["m.room.encryption",""],["m.room.member","$LAZY"],["m.room.member","$ME"],
+    ["m.room.topic",""],["m.room.avatar",""],["m.room.canonical_alias",""],["m.room.create",""],
+    ["m.room.power_levels",""],["org.matrix.msc3401.call.member","*"],["m.room.join_rules",""],
+    ["m.room.tombstone",""],["m.room.history_visibility",""],["io.element.functional_members",""],
+    ["m.space.parent","*"],["m.space.child","*"]]
+    """
+
+/// A way in which a client starts to sync.
+enum InitialSyncKind: Sendable {
+    case classic(filter: String?, StateForm = .before)
+    case sliding(requiredState: String, limit: Int)
+
+    fileprivate static let elementX = sliding(requiredState: elementXState, limit: 1)
+
+    fileprivate func request(by reader: Requester) throws -> SyncRequest {
+        switch self {
+        case .classic(let filter, let form):
+            return SyncRequest(requester: reader, filter: filter, stateForm: form)
+        case .sliding(let state, let limit):
+            let body = """
+                {"lists":{"all":{"ranges":[[0,99]],"timeline_limit":\(limit),
+                "required_state":\(state)}},"extensions":{"receipts":{"enabled":true}}}
+                """
+            let parameters = try SlidingSyncParameters(parsing: JSONDocument(parsing: body).root)
+            return SyncRequest(requester: reader, position: nil, SlidingRequest(parameters))
+        }
+    }
+}
+
+extension SyncWorld {
+    /// Returns the cost of an initial sync whose account is cached, and the response. The account
+    /// adds at most one row and one scan.
+    fileprivate func cost(
+        of kind: InitialSyncKind,
+        by user: UserID
+    ) throws -> (rows: Int, scans: Int, text: String) {
+        _ = try sync(self.user(user), filter: #"{"room":{"rooms":[]}}"#)
+        let request = try kind.request(by: self.user(user))
+        var (rows, response) = (0, [UInt8]())
+        let scans = try reads.scans {
+            rows = try reads.during { response = try service.sync(request) }
+        }
+        return (rows, scans, String(decoding: response, as: UTF8.self))
+    }
+}
 
 /// Tests that initial syncs served from `InitialSyncRoomCache` equal those that each reader would
 /// get without the cache.
@@ -23,6 +72,7 @@ struct InitialSyncRoomCacheTests {
         _ world: SyncWorld,
         _ users: [UserID],
         _ sent: inout [EventID],
+        _ guests: inout [UserID],
         _ random: inout SeededGenerator
     ) {
         let sender = users.randomElement(using: &random)!
@@ -39,7 +89,7 @@ struct InitialSyncRoomCacheTests {
             world.append(event, to: room)
             sent.append(event.eventID)
         }
-        switch Int.random(in: 0..<24, using: &random) {
+        switch Int.random(in: 0..<32, using: &random) {
         case 0, 1:
             sent.append(
                 world.setState(room, sender, "m.room.topic", #"{"topic":"\#(sent.count)"}"#)
@@ -79,6 +129,34 @@ struct InitialSyncRoomCacheTests {
                 using: &random
             )!
             message(#"{"body":"related"}"#, Relation(kind: kind, eventID: event))
+        case 15:
+            let guest = UserID(trusted: "@guest\(random.next()):t")
+            world.member(room, guest, "join")
+            sent.append(world.send(room, guest, "erasable"))
+            guests.append(guest)
+        case 16: if let guest = guests.popLast() { world.destroyKey(of: guest) }
+        case 17:
+            let rows = world.makeView().home(of: room)
+            let positions = sent.compactMap { try? rows.location(of: $0)?.position }
+            guard let end = positions.last?.next else { break }
+            let expired = EventsExpired(roomID: room, positions: positions, end: end)
+            world.apply([.eventsExpired(expired)], in: rows.partition)
+            sent = []
+        case 18:
+            let partition = world.map.partition(of: room)
+            let applied = world.feed.published(partition)!
+            world.feed.publish(
+                [.partitionReplaced(partition)],
+                partition: partition,
+                applied: applied
+            )
+        case 19:
+            // The account's partition does not learn of the change.
+            let membership = Bool.random(using: &random) ? "join" : "leave"
+            world.member(room, users.last!, membership, isLate: true)
+        case 20:
+            let key: ByteString = "!c\(sent.count % 3):t"
+            sent.append(world.setState(room, sender, "m.space.child", #"{"via":["t"]}"#, key: key))
         default: message(#"{"body":"m\#(sent.count)","msgtype":"m.text"}"#)
         }
     }
@@ -95,6 +173,8 @@ struct InitialSyncRoomCacheTests {
         ]
         world.room(room, by: alice)
         for user in users.dropFirst() { world.member(room, user, "join") }
+        // Of a larger room, the cache has all members only if a request needs all.
+        for number in 0..<(seed < 3 ? 0 : 12) { world.member(room, "@u\(number):t", "join") }
         world.setAccountData(
             "@carol:t",
             "m.ignored_user_list",
@@ -105,11 +185,18 @@ struct InitialSyncRoomCacheTests {
             "m.push_rules",
             #"{"global":{"sender":[{"rule_id":"\#(bob)","actions":[],"enabled":true}]}}"#
         )
-        let filters = [
-            nil, lazy, #"{"room":{"state":{"lazy_load_members":true},"timeline":{"limit":4}}}"#,
-            #"{"room":{"timeline":{"not_types":["m.room.topic"],"unread_thread_notifications":true}}}"#,
+        let lazyFilters = [
+            lazy, #"{"room":{"state":{"lazy_load_members":true},"timeline":{"limit":4}}}"#,
             #"{"room":{"state":{"lazy_load_members":true,"not_types":["m.room.topic"]}}}"#,
         ]
+        let fullFilters = [
+            nil,
+            #"{"room":{"timeline":{"not_types":["m.room.topic"],"unread_thread_notifications":true}}}"#,
+        ]
+        let filters: [String?] = seed < 4 ? lazyFilters + fullFilters : lazyFilters
+        let required =
+            seed < 4 ? #"[["*",""],["m.room.member","*"]]"# : #"[["m.room.member","$LAZY"]]"#
+        var guests: [UserID] = []
         let readers = users.map { world.user($0) }
         var sent: [EventID] = []
         var (cachedReads, uncachedReads) = (0, 0)
@@ -118,18 +205,22 @@ struct InitialSyncRoomCacheTests {
                 $0 = $0.adding(milliseconds: UInt64.random(in: 10..<100, using: &random))
             }
             for _ in 0..<Int.random(in: 1...6, using: &random) {
-                applyRandomChange(world, users, &sent, &random)
+                applyRandomChange(world, users, &sent, &guests, &random)
             }
-            for filter in filters {
-                let form = Bool.random(using: &random) ? StateForm.before : .after
-                for reader in readers.shuffled(using: &random) {
-                    let request = SyncRequest(requester: reader, filter: filter, stateForm: form)
+            let kinds: [InitialSyncKind] =
+                filters.map { .classic(filter: $0, Bool.random(using: &random) ? .before : .after) }
+                + [.elementX, .sliding(requiredState: required, limit: 3)]
+            for kind in kinds.shuffled(using: &random) {
+                for reader in readers.shuffled(using: &random).prefix(5) {
+                    let request = try kind.request(by: reader)
                     let other = world.restarted().0
                     var (response, uncached): ([UInt8], [UInt8]) = ([], [])
                     cachedReads += try world.reads.during {
                         response = try world.service.sync(request)
                     }
-                    uncachedReads += try world.reads.during { uncached = try other.sync(request) }
+                    uncachedReads += try world.reads.during {
+                        uncached = try other.syncFromRows(request)
+                    }
                     #expect(text(response) == text(uncached))
                 }
             }
@@ -137,19 +228,75 @@ struct InitialSyncRoomCacheTests {
         #expect(cachedReads * 2 < uncachedReads)
     }
 
-    @Test("Later initial syncs of a room need a fraction of the reads of the first")
-    func cheap() throws {
+    @Test(
+        "A direct chat costs two scans when cold, no read when warm and one scan after a message",
+        arguments: [InitialSyncKind.elementX, .classic(filter: elementWeb), .classic(filter: nil)]
+    )
+    func directChats(kind: InitialSyncKind) throws {
         let world = SyncWorld()
-        let users = (0..<40).map { UserID(trusted: "@p\($0):t") }
-        world.room(room, by: users[0])
-        for user in users.dropFirst() { world.member(room, user, "join") }
-        world.send(room, users[0], "hello")
-        let readers = users.map { world.user($0) }
-        var costs: [Int] = []
-        for reader in readers.dropFirst() {
-            costs.append(try world.reads.during { _ = try world.sync(reader, filter: lazy) })
+        let rooms = (0..<10).map { RoomID(trusted: "!r\($0):t") }
+        for room in rooms {
+            world.room(room, by: alice, visibility: "invited")
+            world.member(room, bob, "invite", by: alice)
+            world.member(room, bob, "join")
+            world.receipt(room, bob, world.send(room, alice, "first"))
+            world.send(room, alice, "second")
         }
-        #expect(costs[5...].max()! * 3 < costs[0])
+        #expect(try world.cost(of: kind, by: alice).scans <= 2 * rooms.count + 1)
+        for other in [kind, .elementX, .classic(filter: elementWeb)] {
+            let warm = try world.cost(of: other, by: bob)
+            #expect(warm.rows <= 1 && warm.scans <= 1 && warm.text.contains("second"))
+        }
+        for room in rooms { world.send(room, alice, "later") }
+        let later = try world.cost(of: kind, by: bob)
+        #expect(later.rows <= 2 * rooms.count + 1 && later.scans <= rooms.count + 1)
+        #expect(later.text.ranges(of: "later").count == rooms.count)
+    }
+
+    @Test("Initial syncs and messages do not read the members or all receipts of a large room")
+    func largeRoom() throws {
+        let world = SyncWorld()
+        let users = (0..<510).map { UserID(trusted: "@u\($0):t") }
+        let readers = Array(users[100..<104])
+        world.room(room, by: alice)
+        for user in users { world.member(room, user, "join", isLate: !readers.contains(user)) }
+        let position = world.nextPosition(of: room)
+        let message = world.send(room, alice, "hello")
+        let receipts = users.map {
+            Receipt(
+                userID: $0,
+                type: "m.read",
+                thread: "",
+                eventID: message,
+                position: position.raw,
+                timestamp: 1
+            )
+        }
+        let fact = ReceiptsSet(roomID: room, receipts: receipts)
+        world.apply([.receiptsSet(fact)], in: world.map.partition(of: room))
+        let kinds = [InitialSyncKind.elementX, .classic(filter: elementWeb)]
+        for (number, kind) in kinds.enumerated() {
+            #expect(try world.cost(of: kind, by: readers[2 * number]).rows < 250)
+            let warm = try world.cost(of: kind, by: readers[2 * number + 1])
+            #expect(warm.rows <= 5 && warm.scans <= 4)
+            #expect(warm.text.ranges(of: #""ts":"#).count == 101, "the newest and the reader's own")
+        }
+        let reader = world.user(readers[0])
+        let since = try world.sync(reader, filter: elementWeb).nextBatch
+        for kind in kinds {
+            #expect(world.applyReads.during { world.send(room, alice, "again") } < 10)
+            let later = try world.cost(of: kind, by: reader.userID)
+            #expect(later.rows <= 6 && later.scans <= 4 && later.text.contains("again"))
+        }
+        let delivery = try world.reads.during {
+            _ = try world.sync(reader, since: since, filter: elementWeb)
+        }
+        #expect(delivery < 30)
+        let listing = try world.reads.during {
+            _ = try world.service.localView()
+                .members(roomID: room, at: nil, membership: nil, notMembership: "leave", by: reader)
+        }
+        #expect(listing < users.count + 10)
     }
 
     @Test("Destroying a content key removes its content from the initial sync cache")

@@ -19,7 +19,6 @@ struct WorkLimitTests {
         world.room(room, by: alice)
         for _ in 0..<1_000 { world.setState(room, alice, "org.call", "{}") }
         world.member(room, bob, "join")
-        // The third initial sync uses the section that all readers share.
         for (user, hero) in [(alice, bob), (bob, alice), (alice, bob)] {
             let summary = try world.sync(world.user(user)).joined(room)?["summary"]
             #expect(summary?["m.heroes"]?.strings == [hero.raw])

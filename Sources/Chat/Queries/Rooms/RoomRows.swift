@@ -13,8 +13,9 @@ struct RoomRows {
     let reader: StateReader
     let renderer: EventRenderer
     let version: RoomVersion?
-    /// The room's state history in this view, if it has been loaded.
-    var stateHistory: StateHistory?
+    /// The shared copies that an initial sync reads before it turns to the state store.
+    var copy: InitialSyncRoom?
+    var copiedReceipts: InitialReceipts?
 
     init(_ roomID: RoomID, _ room: RoomRow, _ reader: StateReader, _ renderer: EventRenderer) {
         self.roomID = roomID
@@ -23,6 +24,8 @@ struct RoomRows {
         self.renderer = renderer
         version = RoomVersion(rawValue: room.version)
     }
+
+    func head() throws -> RoomHeadRow? { try copy?.head ?? reader.head(room) }
 
     private func render(
         _ event: UnsafeRawBufferPointer,
@@ -59,6 +62,7 @@ struct RoomRows {
 
         var header: EventHeaderView? { EventHeaderView(event) }
         var byteCount: Int { event.count }
+        var bytes: [UInt8] { Array(event) }
         /// Returns a copy of the event that is still encrypted.
         func row() throws -> EventRow { try EventRow(Array(event)[...]) }
         func render() throws -> RenderedEvent { try rows.render(event, at: position) }
@@ -76,6 +80,15 @@ struct RoomRows {
         }
     }
 
+    private func visit<Result>(
+        _ event: CopiedEvent,
+        _ body: (ScannedEvent) throws -> Result
+    ) rethrows -> Result {
+        try event.bytes.withUnsafeBytes {
+            try body(ScannedEvent(position: event.position, event: $0, rows: self))
+        }
+    }
+
     /// Visits the events with `lower ≤ position < upper`. `body` returns false to stop.
     func timeline(
         from lower: StreamPosition,
@@ -83,6 +96,13 @@ struct RoomRows {
         reverse: Bool,
         _ body: (ScannedEvent) throws -> Bool
     ) throws {
+        var upper = upper
+        if reverse, let copied = copy?.timeline {
+            for event in copied.events(from: lower, to: upper).reversed() {
+                guard try visit(event, body) else { return }
+            }
+            upper = min(upper, copied.start)
+        }
         guard lower < upper else { return }
         let keys = reader.keys
         try reader.scan(
@@ -101,16 +121,26 @@ struct RoomRows {
     }
 
     func event(at position: StreamPosition) throws -> RenderedEvent? {
+        try withEvent(at: position) { try $0.render() }
+    }
+
+    /// Passes an event to `body` without decrypting it. Returns nil if there is no such event.
+    func withEvent<Result>(
+        at position: StreamPosition,
+        _ body: (ScannedEvent) throws -> Result
+    ) throws -> Result? {
+        if let event = copy?.event(at: position) { return try visit(event, body) }
         let key = reader.keys.timeline(room.number, position).bytes
         return try reader.store.get(key, in: .state)?.withUnsafeBytes {
             guard let event = TimelineRow.event(in: $0) else {
                 throw ReadFailure.decryptionFailed(roomID.raw)
             }
-            return try render(event, at: position)
+            return try body(ScannedEvent(position: position, event: event, rows: self))
         }
     }
 
     func event(_ eventID: EventID) throws -> RenderedEvent? {
+        if let event = copy?.redaction(eventID) { return try visit(event) { try $0.render() } }
         guard let location = try reader.location(of: eventID), location.room == room.number else {
             return nil
         }
@@ -136,7 +166,7 @@ struct RoomRows {
         try reader.scan(from: lower, to: upper) { _, value in try body(scanned(value)) }
     }
 
-    enum StateRange {
+    enum StateRange: Equatable {
         case everything
         case members
         case allButMembers
@@ -148,6 +178,10 @@ struct RoomRows {
         _ range: StateRange,
         _ body: (ScannedEvent) throws -> Bool
     ) throws {
+        if let events = copy?.state.events(in: range) {
+            for event in events { guard try visit(event, body) else { break } }
+            return
+        }
         let all = reader.keys.currentState(room.number)
         let members = reader.keys.currentState(room.number, type: "m.room.member")
         switch range {
@@ -194,10 +228,19 @@ struct RoomRows {
         before position: StreamPosition
     ) throws -> RenderedEvent? {
         guard position.raw > 0 else { return nil }
-        if let changes = stateHistory?[type, stateKey] {
-            return try changes.last { $0.position < position }.flatMap {
-                try event(at: $0.position)
+        if let copy {
+            let slot = StateSlot(type.raw, stateKey.raw)
+            if let current = copy.currentEvent(slot), current.position < position {
+                return try visit(current) { try $0.render() }
             }
+            if let changes = copy.state.history[slot] {
+                return try changes.last { $0.position < position }.flatMap {
+                    try event(at: $0.position)
+                }
+            }
+            // Initial syncs mostly ask for unchanged state, which needs no reverse scan.
+            let current = try currentState(type, stateKey)
+            if current?.position ?? 0 < position.raw { return current }
         }
         let last = StreamPosition(position.raw - 1)
         guard let found = try reader.state(type, stateKey, in: room, at: last) else { return nil }
@@ -209,7 +252,9 @@ struct RoomRows {
     func state(replacedBy event: RenderedEvent) throws -> RenderedEvent? {
         guard let stateKey = event.stateKey else { return nil }
         let position = StreamPosition(event.position)
-        guard stateHistory == nil else { return try state(event.type, stateKey, before: position) }
+        guard copy?.state.history[StateSlot(event.type.raw, stateKey.raw)] == nil else {
+            return try state(event.type, stateKey, before: position)
+        }
         let key = EventCache.Key(partition: reader.partition.raw, position: event.position)
         if let known = renderer.replacedPositions.withLock(of: key, { $0.find(key) }) {
             return known == .zero ? nil : try self.event(at: known)
@@ -222,10 +267,30 @@ struct RoomRows {
 
     /// Returns one current state event.
     func currentState(_ type: ByteString, _ stateKey: ByteString = "") throws -> RenderedEvent? {
-        let key = reader.keys.currentState(room.number, type, stateKey).bytes
-        return try reader.store.get(key, in: .state)?.withUnsafeBytes {
-            try scanned($0).render()
+        try withCurrentState(StateSlot(type.raw, stateKey.raw)) { try $0.render() }
+    }
+
+    /// Passes a current state event to `body` without decrypting it. Returns nil if there is none.
+    func withCurrentState<Result>(
+        _ slot: StateSlot,
+        _ body: (ScannedEvent) throws -> Result
+    ) throws -> Result? {
+        let type = ByteString(slot.type)
+        if let copy {
+            if let event = copy.currentEvent(slot) { return try visit(event, body) }
+            if copy.state.hasAll(ofType: type) { return nil }
         }
+        let key = reader.keys.currentState(room.number, type, ByteString(slot.key)).bytes
+        return try reader.store.get(key, in: .state)?.withUnsafeBytes { try body(scanned($0)) }
+    }
+
+    /// Returns whether the room has a state event in a range.
+    func hasStateChanges(in range: Range<StreamPosition>) throws -> Bool {
+        let (lower, upper) = (range.lowerBound, range.upperBound)
+        guard let copied = copy?.timeline, copied.start <= lower else {
+            return try reader.hasStateChanges(in: room, from: lower, to: upper)
+        }
+        return copied.events(from: lower, to: upper).contains { $0.slot != nil }
     }
 
     /// Returns one state event as of immediately before `until`, or the current one if `until` is
@@ -265,7 +330,7 @@ struct RoomRows {
         _ stateKey: ByteString,
         _ value: (_ word: String) -> Value
     ) throws -> [VisibilityTimeline.Change<Value>] {
-        if let changes = stateHistory?[type, stateKey] {
+        if let changes = copy?.state.history[StateSlot(type.raw, stateKey.raw)] {
             return changes.map { .init(at: $0.position.raw, value($0.word)) }
         }
         var found: [VisibilityTimeline.Change<Value>] = []

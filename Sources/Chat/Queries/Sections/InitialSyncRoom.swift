@@ -1,179 +1,193 @@
 import Homeserver
 import MatrixModel
-import MatrixRules
 import Primitives
 import Sync
+import Synchronization
 
-/// The shared part of a room's section in an initial sync, read and decrypted once for all users
-/// who sync before the room's next event. After a migration, or a client release that resets its
-/// sync, all users do so at once.
+/// A copy of the rows of a room that initial syncs read, shared by all users, all filters and both
+/// kinds of sync.
 ///
-/// The section is the one that a continuous member receives. Users who may not see all of it, or
-/// who have an ignore list, read the rows instead.
+/// `RoomRows` answers from the copy where it can, and reads the state store for the rest. Each
+/// reader's section is therefore built by the same rules as without the copy.
 final class InitialSyncRoom: Sendable {
+    /// The amount of a room that a request needs.
+    struct Scope {
+        /// The number of members up to which all are copied, if the request needs all.
+        static let membersMax: UInt32 = 100
+        /// The number of members up to which one scan of all is cheaper than reading the needed ones.
+        static let fewMembersMax: UInt32 = 16
+
+        /// The number of newest events whose senders and replaced state are copied.
+        let events: Int
+        let hasAllMembers: Bool
+
+        init(events: Int, wantsAllMembers: @autoclosure () -> Bool, _ head: RoomHeadRow) {
+            let members = head.counts.members
+            self.events = min(events, CopiedTimeline.eventsMax - 1)
+            hasAllMembers =
+                members <= Self.fewMembersMax || members <= Self.membersMax && wantsAllMembers()
+        }
+
+        /// Returns the number of events to copy. One more than the limit shows that a timeline is
+        /// limited, and a few more cover most unread counts. A short room is copied whole.
+        func timelineCount(_ head: RoomHeadRow) -> Int {
+            max(events + 1, head.depth <= 32 ? 32 : 8)
+        }
+    }
+
     /// The room's row, which never changes.
     let room: RoomRow
-    /// The room's head when the section was read. The next event makes the section stale.
+    /// The version of the room that was copied.
     let head: RoomHeadRow
     /// A log index up to which `head` includes all changes.
     let index: LogIndex
-    /// The section without the reader-specific parts: the reader's member event, heroes, receipts
-    /// and unread counts.
-    let section: RoomSection
-    /// The state is as of immediately before this position.
-    let stateEnd: StreamPosition
-    /// The oldest event that was examined, or zero if all were. A reader who may not see it has a
-    /// different timeline.
-    let lowest: StreamPosition
-    /// The size of the timeline's events in a response.
-    let timelineBytes: Int
-    /// The positions of the redactions of state events, which may not be visible to every reader.
-    let redactions: [UInt64]
-    let visibilities: [VisibilityTimeline.Change<HistoryVisibility>]
-    /// Nil for a large room, in which each reader's memberships are read from the rows.
-    let stateHistory: StateHistory?
-    /// The users whose member events are in the state, or nil if no member events are added per
-    /// reader.
-    let includedMembers: Set<UserID>?
-    /// The candidates for heroes, or nil if the room has a name.
-    let firstMembers: [(userID: UserID, isPresent: Bool)]?
-    /// The member events of the candidates, if the section includes them.
-    let heroes: [UserID: EventExtras]
-    /// The room context for push rules.
-    let pushContext: UnreadCounter.Room
+    let timeline: CopiedTimeline
+    let state: CopiedState
+    private let scope: Scope
+    /// The member events of the newest events' senders that `state` lacks.
+    private let senders: [StateSlot: CopiedEvent]
+    private let knownBump: Mutex<WallTime?>
 
+    /// Copies a room from a view's rows.
+    ///
+    /// - Parameter previous: Another copy of the room. If only messages and receipts have arrived
+    ///   since, its rows are not read again.
     init(
-        room: RoomRow,
-        head: RoomHeadRow,
+        _ rows: RoomRows,
+        _ head: RoomHeadRow,
         index: LogIndex,
-        section: RoomSection,
-        stateEnd: StreamPosition,
-        lowest: StreamPosition,
-        visibilities: [VisibilityTimeline.Change<HistoryVisibility>],
-        stateHistory: StateHistory?,
-        includesMembers: Bool,
-        firstMembers: [(userID: UserID, isPresent: Bool)]?,
-        heroes: [UserID: EventExtras],
-        pushContext: UnreadCounter.Room
-    ) {
-        self.room = room
+        _ wanted: Scope,
+        reusing previous: InitialSyncRoom?
+    ) throws {
+        var known: [StateSlot: CopiedEvent] = [:]
+        if let previous, previous.covers(wanted), let later = try previous.timeline(rows, head) {
+            (timeline, state, scope) = (later, previous.state, previous.scope)
+            known = previous.senders
+        } else {
+            // Otherwise two kinds of request could replace each other's copy forever.
+            scope = Scope(
+                events: max(wanted.events, previous?.scope.events ?? 0),
+                wantsAllMembers: wanted.hasAllMembers || previous?.scope.hasAllMembers == true,
+                head
+            )
+            timeline = try CopiedTimeline(rows, head, from: .zero, count: scope.timelineCount(head))
+            state = try CopiedState(rows, head, timeline, scope)
+        }
+        var senders: [StateSlot: CopiedEvent] = [:]
+        for event in timeline.events.suffix(scope.events) {
+            let slot = StateSlot(memberOf: event.sender)
+            guard state.current[slot] == nil, senders[slot] == nil else { continue }
+            senders[slot] = try known[slot] ?? rows.withCurrentState(slot, CopiedEvent.init)
+        }
+        let isSame = previous?.hasEvents(of: head) == true
+        knownBump = Mutex(isSame ? previous?.knownBump.withLock { $0 } : nil)
+        room = rows.room
         self.head = head
         self.index = index
-        self.section = section
-        self.stateEnd = stateEnd
-        self.lowest = lowest
-        self.visibilities = visibilities
-        self.stateHistory = stateHistory
-        self.firstMembers = firstMembers
-        self.heroes = heroes
-        self.pushContext = pushContext
-        timelineBytes = section.timeline.reduce(0) { $0 + $1.event.members.count }
-        redactions = (section.state + heroes.values).compactMap { $0.redactedBecause?.position }
-        includedMembers = includesMembers ? Set(section.state.compactMap(\.event.member)) : nil
+        self.senders = senders
     }
 
-    /// The position of the room's last event.
-    var last: StreamPosition { head.lastPosition }
+    private func hasEvents(of other: RoomHeadRow) -> Bool {
+        head.lastPosition == other.lastPosition && head.lastEventID == other.lastEventID
+            && head.lastExpiry == other.lastExpiry
+    }
+
+    /// Returns the timeline at a later head, or nil if the copied rows may have changed.
+    private func timeline(_ rows: RoomRows, _ later: RoomHeadRow) throws -> CopiedTimeline? {
+        if hasEvents(of: later) { return timeline }
+        guard head.lastPosition < later.lastPosition, head.lastExpiry == later.lastExpiry
+        else { return nil }
+        let lower = head.lastPosition.next
+        let added = try CopiedTimeline(rows, later, from: lower, count: CopiedTimeline.eventsMax)
+        guard added.start == lower,
+            added.events.allSatisfy({ $0.slot == nil && $0.redactionID == nil })
+        else { return nil }
+        var extended = timeline
+        extended.append(added, keeping: scope.timelineCount(later))
+        return extended
+    }
+
+    func covers(_ wanted: Scope) -> Bool {
+        timeline.start == .zero && state.hasAll(ofType: "m.room.member")
+            || wanted.events <= scope.events && (scope.hasAllMembers || !wanted.hasAllMembers)
+    }
+
+    // The following lookups return nil for an event that is not in the copy.
+
+    func currentEvent(_ slot: StateSlot) -> CopiedEvent? { state.current[slot] ?? senders[slot] }
+
+    func event(at position: StreamPosition) -> CopiedEvent? {
+        (position < timeline.start ? state.replaced : timeline.events)
+            .last { $0.position == position }
+    }
+
+    func redaction(_ eventID: EventID) -> CopiedEvent? {
+        timeline.events.last { $0.redactionID == eventID }
+    }
+
+    /// Returns the time of the last bumping event. Only the first call runs `find`, which may have
+    /// to scan the joins of many members.
+    func bumpedAt(_ find: () throws -> WallTime) rethrows -> WallTime {
+        if let known = knownBump.withLock({ $0 }) { return known }
+        let found = try find()
+        knownBump.withLock { $0 = found }
+        return found
+    }
 
     /// The approximate memory size in bytes.
     var cost: Int {
-        let base = 2_048 + (stateHistory?.cost ?? 0)
-        return (section.timeline + section.state + heroes.values).reduce(base) { cost, extras in
-            cost + extras.event.cost + (extras.replaced?.cost ?? 0)
-                + (extras.redactedBecause?.cost ?? 0)
-        }
+        let others = timeline.events.filter { $0.slot.flatMap { state.current[$0] } !== $0 }
+        return (others + senders.values).reduce(1_024 + state.cost) { $0 + $1.cost }
     }
 }
 
-/// The public receipts of a room, serialised once for all initial syncs.
-struct PublicReceipts: Sendable {
-    /// The log index of the last change to any receipt in the room.
-    let lastReceipt: LogIndex
-    let events: [[UInt8]]
-    /// The users who also have private receipts.
-    let exceptions: Set<UserID>
-
-    var cost: Int { events.reduce(256) { $0 + $1.count } + exceptions.count * 96 }
-}
-
-/// A cache of `InitialSyncRoom` values for rooms that several users have recently synced. It holds
-/// decrypted content, so it must be emptied when keys are destroyed.
+/// A cache of the rows that initial syncs read, bounded by bytes. It must be emptied when the rows
+/// of a partition are replaced.
 final class InitialSyncRoomCache: Sendable {
-    struct Key: Hashable {
-        let roomID: RoomID
-        let filter: SharedFilter
-
-        static func == (a: Key, b: Key) -> Bool {
-            a.filter === b.filter && a.roomID == b.roomID
-        }
-
-        func hash(into hasher: inout Hasher) {
-            hasher.combine(roomID)
-            hasher.combine(ObjectIdentifier(filter))
-        }
+    private struct Shard: Sendable {
+        var rooms: CostBoundedCache<RoomID, InitialSyncRoom>
+        var receipts: CostBoundedCache<RoomID, InitialReceipts>
+        /// The number of calls of `removeAll`. A copy that was begun before one is not cached.
+        var epoch = 0
     }
 
-    enum Known: Sendable {
-        /// One user requested the room when this was its last event. The shared section is built on
-        /// the second request.
-        case requested(StreamPosition)
-        case initialRoom(InitialSyncRoom)
-    }
-
-    private struct InitialSyncShard: Sendable {
-        var known: CostBoundedCache<Key, Known>
-        var epoch: UInt64 = 0
-    }
-
-    private let shards: Shards<InitialSyncShard>
-    private let receipts: Shards<CostBoundedCache<RoomID, PublicReceipts>>
+    private let shards: Shards<Shard>
 
     /// - Parameter bytes: The approximate memory limit.
     init(bytes: Int) {
         // There are few shards, so that each is big enough for a large room.
         let parts = 4
-        shards = Shards(
-            parts,
-            of: InitialSyncShard(known: CostBoundedCache(max: bytes / parts / 4 * 3))
-        )
-        receipts = Shards(parts, of: CostBoundedCache(max: bytes / parts / 4))
+        let quarter = bytes / parts / 4
+        let empty = Shard(rooms: .init(max: 3 * quarter), receipts: .init(max: quarter))
+        shards = Shards(parts, of: empty)
     }
 
-    /// Returns the entry and the invalidation epoch. `keep` rejects values that were decrypted in
-    /// an earlier epoch.
-    func find(_ key: Key) -> (known: Known?, round: UInt64) {
-        shards.withLock(of: key) { ($0.known.find(key), $0.epoch) }
+    /// Returns the room's entries, which may be stale, and the epoch to pass to `keep`.
+    func find(
+        _ roomID: RoomID
+    ) -> (room: InitialSyncRoom?, receipts: InitialReceipts?, epoch: Int) {
+        shards.withLock(of: roomID) { ($0.rooms.find(roomID), $0.receipts.find(roomID), $0.epoch) }
     }
 
-    func keep(_ known: Known, _ key: Key, epoch: UInt64) {
-        // The key may be the only reference to a rarely used filter, so the filter counts towards
-        // the cost.
-        var cost = 256 + key.filter.bytes * 8
-        if case .initialRoom(let initialRoom) = known { cost += initialRoom.cost }
-        shards.withLock(of: key) { shards in
-            guard shards.epoch == epoch else { return }
-            shards.known.keep(known, key, cost: cost)
+    func keep(_ room: InitialSyncRoom, _ roomID: RoomID, epoch: Int) {
+        let cost = room.cost
+        shards.withLock(of: roomID) {
+            if $0.epoch == epoch { $0.rooms.keep(room, roomID, cost: cost) }
         }
     }
 
-    func receipts(
-        of roomID: RoomID,
-        asOf lastReceipt: LogIndex,
-        _ read: () throws -> PublicReceipts
-    ) rethrows -> PublicReceipts {
-        let known = receipts.withLock(of: roomID) { $0.find(roomID) }
-        if let known, known.lastReceipt == lastReceipt { return known }
-        let made = try read()
-        receipts.withLock(of: roomID) { $0.keep(made, roomID, cost: made.cost) }
-        return made
+    func keep(_ receipts: InitialReceipts, _ roomID: RoomID, epoch: Int) {
+        shards.withLock(of: roomID) {
+            if $0.epoch == epoch { $0.receipts.keep(receipts, roomID, cost: receipts.cost) }
+        }
     }
 
     func removeAll() {
-        shards.forEach { shards in
-            shards.known.removeAll()
-            shards.epoch += 1
+        shards.forEach {
+            $0.rooms.removeAll()
+            $0.receipts.removeAll()
+            $0.epoch += 1
         }
-        receipts.forEach { $0.removeAll() }
     }
 }
 

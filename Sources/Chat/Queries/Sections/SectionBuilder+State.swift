@@ -106,9 +106,9 @@ extension SectionBuilder {
                 try addRange(.type(entry.type), entry.type)
                 continue
             }
-            for stateKey in Set(
-                entry.stateKeys.map { $0 == RequiredState.me ? ByteString(user) : $0 }
-            ).sorted() {
+            var stateKeys = entry.stateKeys.map { $0 == RequiredState.me ? ByteString(user) : $0 }
+            if stateKeys.count > 1 { stateKeys = Set(stateKeys).sorted() }
+            for stateKey in stateKeys {
                 if let event = try latest(entry.type, stateKey, before: start) {
                     try states.add(event)
                 }

@@ -36,12 +36,17 @@ extension SectionBuilder {
     private func visibleReceipts(since: LogIndex) throws -> [[UInt8]] {
         let filter = filter.ephemeral
         guard filter.permits(ephemeral: "m.receipt", in: rows.roomID) else { return [] }
+        let initial = isNew ? try rows.initialReceipts() : nil
         if filter.senders == nil, filter.notSenders.isEmpty,
-            let shared = tail?.receipts.sharedEvents(since: since, for: user)
+            let shared = initial?.sharedEvents(for: user)
+                ?? tail?.receipts.sharedEvents(since: since, for: user)
         {
             return shared
         }
-        let visible = try rows.reader.receipts(in: rows.room, since: since).filter {
+        let all =
+            try initial?.visible(to: user, in: rows)
+            ?? rows.reader.receipts(in: rows.room, since: since)
+        let visible = all.filter {
             (!$0.isPrivate || $0.userID == user) && filter.permits(sender: $0.userID)
         }
         return receiptEvents(visible.map(ReceiptText.init))
@@ -80,18 +85,32 @@ extension SectionBuilder {
             invited: Int(head.counts.invited)
         )
         guard try !isNamed() else { return summary }
-        let members = try firstMembers(RoomSummary.heroesMax)
+        let members =
+            try rows.copy?.state.heroCandidates
+            ?? rows.firstMembers(RoomSummary.heroesMax, without: user)
         summary.heroes = RoomSummary.heroes(among: members, without: user)
         return summary
     }
 
     func isNamed() throws -> Bool { try tail?.isNamed ?? rows.isNamed() }
+}
 
-    /// Returns a list of members that contains the heroes for any reader.
-    func heroCandidates() throws -> [(userID: UserID, isPresent: Bool)] {
+/// A user who has a member event, from whom a client may derive the room's name.
+typealias HeroCandidate = (userID: UserID, isPresent: Bool)
+
+extension Membership {
+    /// Whether a user with this membership is preferred as a hero.
+    var isPresent: Bool { self == .join || self == .invite }
+}
+
+extension RoomRows {
+    /// Returns a short list of members that contains the heroes for any reader.
+    ///
+    /// - Parameter all: The members in the order of their first member event, if they are known.
+    func heroCandidates(among all: [HeroCandidate]?) throws -> [HeroCandidate] {
         // One extra candidate is needed, because the reader is never their own hero.
         let most = RoomSummary.heroesMax + 1
-        let members = try firstMembers(most)
+        let members = try all ?? firstMembers(most, without: .anonymous)
         let present = Array(members.filter(\.isPresent).prefix(most))
         return present.count > 1
             ? present : present + members.filter { !$0.isPresent }.prefix(most)
@@ -101,17 +120,17 @@ extension SectionBuilder {
 
     /// Returns members in the order of their first member event, until there are enough to choose
     /// heroes from.
-    private func firstMembers(_ count: Int) throws -> [(userID: UserID, isPresent: Bool)] {
-        var found: [(userID: UserID, isPresent: Bool)] = []
+    fileprivate func firstMembers(_ count: Int, without user: UserID) throws -> [HeroCandidate] {
+        var found: [HeroCandidate] = []
         var present = 0
         var seen: Set = [ByteString(user)]
         var rowsLeft = Self.memberRowsMax
-        try rows.reader.rows(rows.reader.keys.stateLog(rows.room.number)) { _, change in
+        try reader.rows(reader.keys.stateLog(room.number)) { _, change in
             rowsLeft -= 1
             if change.type == "m.room.member", seen.insert(change.stateKey).inserted {
-                let current = try rows.reader.state(change.type, change.stateKey, in: rows.room)
+                let current = try reader.state(change.type, change.stateKey, in: room)
                 let membership = current.map { Membership(ofContent: $0.event.clear[...]) }
-                let isPresent = membership == .join || membership == .invite
+                let isPresent = membership?.isPresent == true
                 if isPresent { present += 1 }
                 found.append((UserID(trusted: change.stateKey.raw), isPresent))
             }
@@ -126,13 +145,12 @@ extension SectionBuilder {
     private func laterMembers(
         _ count: Int,
         excluding seen: Set<ByteString>
-    ) throws -> [(userID: UserID, isPresent: Bool)] {
+    ) throws -> [HeroCandidate] {
         var found: [(position: StreamPosition, userID: UserID, isPresent: Bool)] = []
         var present = 0
-        try rows.reader.states(of: rows.room, type: "m.room.member") { member in
+        try reader.states(of: room, type: "m.room.member") { member in
             guard let key = member.event.stateKey, !seen.contains(key) else { return true }
-            let membership = Membership(ofContent: member.event.clear[...])
-            let isPresent = membership == .join || membership == .invite
+            let isPresent = Membership(ofContent: member.event.clear[...]).isPresent
             if isPresent { present += 1 }
             if isPresent || found.count < Self.memberRowsMax {
                 found.append((member.position, UserID(trusted: key.raw), isPresent))

@@ -8,18 +8,15 @@ import Sync
 extension ReadView {
     /// Builds a room's section without account data from the state store. Returns nil if there is
     /// nothing to send.
-    func sectionFromRows(_ request: SectionRequest) throws -> RoomSection? {
-        let section = try readSection(request)
-        if section != nil, usesRoomTails { service.counters.countSection(.rows) }
-        return section
-    }
-
-    private func readSection(_ request: SectionRequest) throws -> RoomSection? {
-        if let section = try sharedInitialSection(request) { return section }
-        guard let rows = try rows(of: request.roomID),
+    ///
+    /// - Parameter rows: The result of `rows(for:)`, if the caller has it.
+    func sectionFromRows(_ request: SectionRequest, _ rows: RoomRows? = nil) throws -> RoomSection?
+    {
+        guard let rows = try rows ?? self.rows(for: request),
             var section = try section(request, rows)
         else { return nil }
         if request.filter.filter.wantsEnvelopes { try rows.addEnvelopes(to: &section) }
+        if usesRoomTails { service.counters.countSection(.rows) }
         return section
     }
 
@@ -39,13 +36,8 @@ extension ReadView {
         _ rows: RoomRows,
         settled account: UInt64
     ) throws -> RoomSection? {
-        guard let head = try rows.reader.head(rows.room) else { return nil }
+        guard let head = try rows.head() else { return nil }
         let since = request.window.since
-        var rows = rows
-        // A sliding sync usually requests too few events to need the history.
-        if since == nil, request.filter.required == nil {
-            rows.stateHistory = try StateHistory(of: rows, head)
-        }
         let lower = since.map(StreamPosition.after) ?? .zero
         let hasEvents = head.lastPosition >= lower
         guard hasEvents || head.lastReceipt > since ?? .zero || request.isWanted else { return nil }
@@ -53,13 +45,16 @@ extension ReadView {
         // the reader. The room may also be ahead of the account's partition: a removed user sees
         // events up to the removal and none after it.
         let user = request.requester.userID
-        let own = try rows.reader.state("m.room.member", ByteString(user), in: rows.room)
-        let isIn = own.map { Membership(ofContent: $0.event.clear[...]) == .join } ?? false
-        let settled = max(account, own?.position.raw ?? 0)
-        let mayBeHidden = since == nil || !isIn || lower.raw <= settled
-        let access = mayBeHidden ? try RoomAccess(rows, userID: user, in: self) : nil
+        var access = since == nil ? try RoomAccess(rows, userID: user, in: self) : nil
+        let own = try since == nil ? access?.memberships.last : rows.currentMembership(of: user)
+        let (isIn, member) = (own?.value == .join, own?.position ?? 0)
+        if access == nil, !isIn || lower.raw <= max(account, member) {
+            access = try RoomAccess(rows, userID: user, in: self)
+        }
         var upper = StreamPosition.after(request.window.until)
         if !isIn {
+            // A sliding sync sends such a room when the account's partition has the removal.
+            if since == nil, request.filter.required != nil { return nil }
             upper = min(upper, access?.stateEnd ?? .zero)
             guard lower < upper else {
                 return request.isExpected
@@ -83,19 +78,51 @@ extension ReadView {
             section.unread = UnreadCounts()
             return section
         }
-        let unread = usesRoomTails ? service.caches.unread : UnreadCounter(settings)
-        section.unread = try unread.count(
+        section.unread = try unread(request, rows, head, access, member: member, section: section)
+        return section
+    }
+
+    /// Returns the unread counts of a joined reader at the end of the window.
+    ///
+    /// - Parameter member: The position of the reader's member event.
+    private func unread(
+        _ request: SectionRequest,
+        _ rows: RoomRows,
+        _ head: RoomHeadRow,
+        _ access: RoomAccess?,
+        member: UInt64,
+        section: RoomSection
+    ) throws -> UnreadCounts {
+        let counter = usesRoomTails ? service.caches.unread : UnreadCounter(settings)
+        let (user, end) = (request.requester.userID, StreamPosition.after(request.window.until))
+        let room = try counter.room(rows, head)
+        // Evaluating the default rules for all members at once pays off only in a large room.
+        if let access, rows.copy != nil, head.lastPosition < end,
+            head.counts.members > InitialSyncRoom.Scope.fewMembersMax
+        {
+            return try counter.count(
+                for: user,
+                request.preferences,
+                in: rows,
+                room,
+                head,
+                access.memberships,
+                end: end,
+                pool: unreadPool,
+                section: section
+            )
+        }
+        return try counter.count(
             for: user,
             request.preferences,
             in: rows,
-            unread.room(rows, head),
+            room,
             lastReceipt: head.lastReceipt,
-            member: own?.position.raw ?? 0,
-            end: upper,
+            member: member,
+            end: end,
             pool: unreadPool,
             section: section
         )
-        return section
     }
 
     private func left(
@@ -139,6 +166,16 @@ extension ReadView {
             section.appendLeaveEvent(try access.extras(event, for: request.requester))
         }
         return section
+    }
+}
+
+extension RoomRows {
+    fileprivate func currentMembership(
+        of user: UserID
+    ) throws -> VisibilityTimeline.Change<Membership>? {
+        try reader.state("m.room.member", ByteString(user), in: room).map {
+            .init(at: $0.position.raw, Membership(ofContent: $0.event.clear[...]))
+        }
     }
 }
 
@@ -260,11 +297,7 @@ struct SectionBuilder {
         // state before the timeline, so the timeline starts after that range.
         func jumps(_ hidden: Range<StreamPosition>) throws -> Bool {
             guard hidden.lowerBound < access.stateEnd ?? .end,
-                try rows.reader.hasStateChanges(
-                    in: rows.room,
-                    from: hidden.lowerBound,
-                    to: hidden.upperBound
-                )
+                try rows.hasStateChanges(in: hidden)
             else { return true }
             page.stop(above: hidden.upperBound)
             return false

@@ -121,7 +121,7 @@ extension SlidingFetch {
                 until: base.applied(entry.partition),
                 timelineBytes: try base.timelineBytes(after: draft.body.byteCount)
             )
-            guard try addJoined(entry, selection, window, &draft) else { return nil }
+            guard try addInitial(entry, selection, window, &draft) else { return nil }
         } else if entry.wasRemoved {
             guard !base.isDeferred(entry.partition, draft.deferred),
                 StreamPosition(entry.position).index <= base.applied(entry.partition)
@@ -163,7 +163,7 @@ extension SlidingFetch {
             }
             if cached.hasOnlyMessages { draft.messageOnlyRooms.insert(number) }
             if var room = cached.section.map(SlidingRoom.init) {
-                if room.section.summary != nil { try describe(&room, entry) }
+                if room.section.summary != nil { try describe(&room, view.rows(of: entry.roomID)) }
                 draft.body.add(room)
             }
             guard let scope = parameters.receipts, isWanted(entry, selection, scope) else {
@@ -177,9 +177,30 @@ extension SlidingFetch {
         }
     }
 
-    /// Adds a joined room from its rows. Returns false if there was nothing to send.
-    @discardableResult
+    /// Adds the updates of a joined room from its rows.
     private func addJoined(
+        _ entry: RoomMembership,
+        _ selection: RoomSelection.SelectedRoom,
+        _ window: SectionWindow,
+        _ draft: inout Draft
+    ) throws {
+        try base.deferringOnFailure(entry) {
+            var request = base.request(entry, .joined(position: entry.position), window)
+            request.filter = selection.configuration.box
+            // The room's partition may apply a removal before the account's partition does. The
+            // position then moves past the removal, so the events up to it must be sent now.
+            let isMember = try view.isMember(user, of: entry.roomID)
+            let receipts = isMember ? try receipts(entry, selection, window) : []
+            if var room = try view.sectionFromRows(request).map(SlidingRoom.init) {
+                if room.section.summary != nil { try describe(&room, view.rows(of: entry.roomID)) }
+                draft.body.add(room)
+            }
+            note(receipts, entry, &draft)
+        }
+    }
+
+    /// Adds a joined room in full. Returns false if the user is no longer a member.
+    private func addInitial(
         _ entry: RoomMembership,
         _ selection: RoomSelection.SelectedRoom,
         _ window: SectionWindow,
@@ -188,35 +209,24 @@ extension SlidingFetch {
         try base.deferringOnFailure(entry) {
             var request = base.request(entry, .joined(position: entry.position), window)
             request.filter = selection.configuration.box
-            // The room's partition may apply a removal before the account's partition does. The
-            // position then moves past the removal, so the events up to it must be sent now.
-            let isMember = try view.isMember(user, of: entry.roomID)
-            guard isMember || window.since != nil else { return false }
-            let receipts = isMember ? try receipts(entry, selection, window) : []
-            guard let section = try view.sectionFromRows(request) else {
-                note(receipts, entry, &draft)
-                return false
-            }
+            guard let rows = try view.rows(for: request),
+                let section = try view.sectionFromRows(request, rows)
+            else { return false }
             var room = SlidingRoom(section)
-            room.isInitial = window.since == nil
-            guard room.isInitial else {
-                if section.summary != nil { try describe(&room, entry) }
-                draft.body.add(room)
-                note(receipts, entry, &draft)
-                return true
-            }
-            try describe(&room, entry)
+            try describe(&room, rows)
+            room.isInitial = true
+            room.bumpedAt = try rows.copy?.bumpedAt { try bumpedAt(rows) } ?? bumpedAt(rows)
             room.liveCount = liveCount(section, in: entry.partition)
             room.isDirect = try direct.contains(entry.roomID)
             draft.body.add(room)
+            guard let scope = parameters.receipts, isWanted(entry, selection, scope),
+                let receipts = try rows.initialReceipts()
+            else { return true }
             // Old receipts are sent only if they are the user's own or refer to an event in the
             // timeline.
             let shown = Set(section.timeline.map(\.event.eventID))
-            note(
-                receipts.filter { $0.userID == user || shown.contains($0.eventID) },
-                entry,
-                &draft
-            )
+            let visible = try receipts.visible(to: user, in: rows) { shown.contains($0.eventID) }
+            note(visible, entry, &draft)
             return true
         }
     }
@@ -268,7 +278,10 @@ extension SlidingFetch {
         guard let scope = parameters.receipts, isWanted(entry, selection, scope),
             let rows = try view.rows(of: entry.roomID)
         else { return [] }
-        return try rows.reader.receipts(in: rows.room, since: window.since ?? .zero)
+        guard let since = window.since else {
+            return try rows.initialReceipts()?.visible(to: user, in: rows) ?? []
+        }
+        return try rows.reader.receipts(in: rows.room, since: since)
             .filter { !$0.isPrivate || $0.userID == user }
     }
 
@@ -295,19 +308,19 @@ extension SlidingFetch {
     // MARK: Names
 
     /// Sets the room's name, avatar and heroes.
-    private func describe(_ room: inout SlidingRoom, _ entry: RoomMembership) throws {
-        guard let rows = try view.rows(of: entry.roomID) else { return }
+    private func describe(_ room: inout SlidingRoom, _ rows: RoomRows?) throws {
+        guard let rows else { return }
         room.name = try rows.currentState("m.room.name").map { $0.text(.name) ?? "" }
         room.avatar = try rows.currentState("m.room.avatar").map { $0.text(.avatar) ?? "" }
         room.heroes = try (room.section.summary?.heroes ?? []).map { hero in
             let member = try rows.currentState("m.room.member", ByteString(hero))
+            let content = member.flatMap { try? JSONDocument(parsing: $0.content).root }
             return SlidingRoom.Hero(
                 userID: hero,
-                name: member?.text(.displayName),
-                avatar: member?.text(.memberAvatar)
+                name: StateField.displayName.value(in: content),
+                avatar: StateField.memberAvatar.value(in: content)
             )
         }
-        if room.isInitial { room.bumpedAt = try bumpedAt(rows) }
     }
 
     /// The maximum number of events to scan for the last bumping event.

@@ -437,7 +437,7 @@ final class UnreadCounter: Sendable {
         addedTo base: ReadPositions? = nil
     ) throws -> ReadPositions {
         var receipts = base ?? ReadPositions(everything: 0)
-        for receipt in try rows.reader.receipts(of: userID, in: rows.room) {
+        for receipt in try rows.receipts(of: userID) {
             receipts.read(to: receipt.position, thread: receipt.thread)
         }
         return receipts

@@ -1,5 +1,5 @@
 import MatrixModel
-import Primitives
+package import Primitives
 import Projections
 
 extension EventAppended {
@@ -41,7 +41,7 @@ extension EventAppended {
         _ rows: inout Projector
     ) throws {
         let key = rows.keys.currentState(room.number, event.type, stateKey)
-        let word = historyValue(event)
+        let word = historyValue(event.type, event.clear[...])
         let previous = try rows[key]
         head.counts.replace(previous?.event, by: event)
         if event.type == "m.room.member" {
@@ -104,7 +104,7 @@ extension EventAppended {
 
 /// Returns the `membership` of a member event, read from its unencrypted content.
 package func membershipValue(_ event: StoredEvent) -> String {
-    word("membership", in: event) ?? "leave"
+    historyValue("m.room.member", event.clear[...])
 }
 
 /// Returns whether the account of a user with this membership stores the room's stripped state.
@@ -113,15 +113,17 @@ private func isPending(_ membership: String) -> Bool {
 }
 
 /// Returns the value of a state event that history visibility checks need, or an empty string.
-private func historyValue(_ event: StoredEvent) -> String {
-    switch event.type {
-    case "m.room.member": membershipValue(event)
-    case "m.room.history_visibility": word("history_visibility", in: event) ?? "shared"
+///
+/// - Parameter clear: The unencrypted part of the event's content.
+package func historyValue(_ type: ByteString, _ clear: ArraySlice<UInt8>) -> String {
+    switch type {
+    case "m.room.member": word("membership", in: clear) ?? "leave"
+    case "m.room.history_visibility": word("history_visibility", in: clear) ?? "shared"
     default: ""
     }
 }
 
-private func word(_ key: String, in event: StoredEvent) -> String? {
-    guard let document = try? JSONDocument(parsing: event.clear) else { return nil }
+private func word(_ key: String, in clear: ArraySlice<UInt8>) -> String? {
+    guard let document = try? JSONDocument(parsing: clear) else { return nil }
     return document.root[key]?.string
 }
