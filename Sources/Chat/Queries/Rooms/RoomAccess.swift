@@ -24,18 +24,16 @@ struct RoomAccess {
     let lastRelated: LastRelated
 
     /// - Parameter view: Provides the reader's account, which is read only if the reader has not joined.
-    /// - Parameter visibilities: The room's visibility history, if it is already loaded.
     init(
         _ rows: RoomRows,
         userID: UserID,
         in view: ReadView,
-        visibilities: [VisibilityTimeline.Change<HistoryVisibility>]? = nil,
         changeIndexes: RoomChangeIndexes? = nil
     ) throws {
         self.rows = rows
         self.userID = userID
         memberships = try rows.memberships(of: userID)
-        var (effective, settings) = (memberships, try visibilities ?? rows.visibilities())
+        var (effective, settings) = (memberships, try rows.visibilities())
         let membership = memberships.last?.value
         if membership != .join {
             if membership != .invite, try view.isExternal(userID) {
