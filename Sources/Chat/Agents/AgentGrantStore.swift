@@ -110,7 +110,8 @@ package struct AgentGrantStore: Sendable {
 
     /// Returns the grants of all users that have not ended, sorted by user.
     package func allAgentGrants() async throws -> [AgentGrant] {
-        try await commands.reading.latestOfAccounts().accounts().flatMap { try agentGrants(of: $0) }
+        try await commands.reading.latestOfAccounts().accountsWithAgentGrants()
+            .flatMap { try agentGrants(of: $0) }
     }
 
     /// Stores a grant, unless the account's password version has changed or the account is locked.

@@ -138,6 +138,7 @@ package final class ReadService: Sendable {
             default: break
             }
         }
+        feed.observe { [weak caches] in caches?.directory.handle($0) }
         if let presence {
             feed.observe { [weak presence] change in
                 switch change {

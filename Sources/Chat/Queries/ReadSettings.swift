@@ -31,8 +31,8 @@ package struct ReadSettings: Sendable {
     /// event counts as one row plus one per KiB, and each room as ten rows.
     package var hierarchyRowsMax = 60_000
     package var publicRoomsMax: Int
-    /// The size of the room directory cache.
-    package var directoryBytes = 16 << 20
+    /// The size of the caches for lists of rooms.
+    package var directoryBytes = 64 << 20
     /// The languages whose inflected forms a message search finds.
     package var searchLanguages: [String]
     /// The work of one search request, in scanned events. `SearchWork` defines the other costs.

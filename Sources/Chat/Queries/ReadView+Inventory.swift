@@ -17,6 +17,18 @@ extension ReadView {
         return times
     }
 
+    /// Returns the value of `lastActivityByUser` for one user.
+    package func lastActivity(of user: UserID) throws -> WallTime? {
+        let rows = home(of: user)
+        return try rows.devices(user).compactMap { try rows.token($0.row.tokenMAC)?.usedAt }.max()
+    }
+
+    /// Returns the accounts that may have granted access to an AI agent, sorted by user ID.
+    package func accountsWithAgentGrants() throws -> [AccountView] {
+        try served.flatMap { try reader($0).usersWithAgentGrants() }.sorted()
+            .compactMap { try account($0) }
+    }
+
     /// Returns the result of `StateReader.usersWithLoginRows` for all partitions.
     package func usersWithLoginRows() throws -> Set<UserID> {
         Set(try served.flatMap { try reader($0).usersWithLoginRows() })

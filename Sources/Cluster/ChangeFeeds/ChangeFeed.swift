@@ -262,7 +262,7 @@ extension Change {
         switch self {
         case .keysDestroyed, .tokensRevoked, .deactivated, .locked, .media, .user(_, .memberships):
             true
-        case .policy, .policiesReplaced, .linkedRoom: true
+        case .policy, .policiesReplaced, .linkedRoom, .roomListing: true
         case .role, .initialOwner, .initialOwnersReplaced, .profile, .partitionReplaced, .groups:
             true
         case .ipRules, .pendingIPRuleChange, .accessReplaced, .integrations: true
@@ -431,7 +431,7 @@ extension ChangeFeed {
             case .policy, .policiesReplaced, .accountHome: break
             case .messagesDropped(let count): messagesDropped += count
             case .outbox, .keyBlock, .keysDestroyed, .media, .role, .initialOwner, .profile: break
-            case .groups, .linkedRoom, .toDevice, .keysClaimed: break
+            case .groups, .linkedRoom, .roomListing, .toDevice, .keysClaimed: break
             }
         }
 

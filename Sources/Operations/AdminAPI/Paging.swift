@@ -45,19 +45,32 @@ package struct Paging: Sendable {
         (self.search, self.after, self.limit) = (search ?? "", after, Int(limit))
     }
 
-    /// Sorts a complete list, and returns the requested page with the cursor of the next page.
+    /// Returns the requested page of a complete list in any order, with the cursor of the next page.
     package func page<Item>(
         of items: [Item],
         descending: Bool,
         by position: (Item) throws -> ListPosition
     ) rethrows -> (items: [Item], next: String?) {
         func precedes(_ a: ByteString, _ b: ByteString) -> Bool { descending ? b < a : a < b }
-        let keys = try items.map { try position($0).key }
-        let rest = keys.indices
-            .filter { index in after.map { precedes(ByteString($0), keys[index]) } ?? true }
-            .sorted { precedes(keys[$0], keys[$1]) }
-        let next = rest.count > limit ? keys[rest[limit - 1]].raw : nil
-        return (rest.prefix(limit).map { items[$0] }, next)
+        let start = after.map { ByteString($0) }
+        var best: [(key: ByteString, item: Item)] = []
+        // The items after this key are on later pages, and need not be sorted.
+        var end: ByteString?
+        func trim() {
+            best.sort { precedes($0.key, $1.key) }
+            guard best.count > limit else { return }
+            best.removeLast(best.count - limit)
+            end = best[limit - 1].key
+        }
+        for item in items {
+            let key = try position(item).key
+            if let start, !precedes(start, key) { continue }
+            if let end, precedes(end, key) { continue }
+            best.append((key, item))
+            if best.count == 2 * limit { trim() }
+        }
+        trim()
+        return (best.map(\.item), end?.raw)
     }
 
     /// Validates the argument `inactive_days`, and returns it in milliseconds.

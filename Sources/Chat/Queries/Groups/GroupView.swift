@@ -55,7 +55,11 @@ package struct GroupView: Sendable {
         try (among ?? groups()).filter { group in
             guard group.source == .builtIn else { return try control.isMember(user, of: group.id) }
             guard let account = try view.home(of: user).account(user) else { return false }
-            return try Self.isStaff(account, role: control.roleRow(of: user).role)
+            return try Self.isStaff(
+                account.kind,
+                account.isDeactivated,
+                role: control.roleRow(of: user).role
+            )
         }
     }
 
@@ -63,11 +67,11 @@ package struct GroupView: Sendable {
     package func members(of group: UserGroupRow) throws -> [UserID] {
         guard group.source == .builtIn else { return try control.groupMembers(group.id) }
         let roles = try control.assignedRoles()
-        return try users { Self.isStaff($1, role: roles[$0]) }.sorted()
+        return try users { Self.isStaff($1.kind, $1.isDeactivated, role: roles[$0]) }.sorted()
     }
 
-    private static func isStaff(_ account: AccountRow, role: Role?) -> Bool {
-        account.kind == .staff && !account.isDeactivated && role != .bot
+    static func isStaff(_ kind: AccountKind, _ isDeactivated: Bool, role: Role?) -> Bool {
+        kind == .staff && !isDeactivated && role != .bot
     }
 
     /// Throws if a partition is out of service, because its accounts must not count as gone.

@@ -1,12 +1,9 @@
-import ChangeFeeds
-import Encryption
 import Homeserver
 package import MatrixModel
 import MatrixRules
 package import Primitives
 import Projections
 import Sync
-import Synchronization
 import UnicodeText
 
 /// The parameters of `GET` or `POST /publicRooms`.
@@ -48,12 +45,6 @@ package struct PublicRoomsRequest: Sendable {
 struct PublicRoom: Sendable {
     let roomID: RoomID
     let joined: Int
-    /// The position of the room's newest event when this entry was read.
-    let last: StreamPosition
-    /// The log index of the room's partition at which this entry was current.
-    var asOf: LogIndex
-    /// Whether the following properties have been loaded.
-    var hasDetails = false
     var name: String?
     var topic: String?
     var alias: String?
@@ -96,45 +87,6 @@ struct PublicRoom: Sendable {
     }
 }
 
-/// A cache of room directory entries, each valid until its room changes. Every page sorts all
-/// listed rooms, and a search examines all of them. The cache holds decrypted content, so it must
-/// be emptied when keys are destroyed.
-final class DirectoryCache: Sendable {
-    private struct State {
-        var rooms: [RoomID: PublicRoom] = [:]
-        var cost = 0
-        var generation = 0
-    }
-
-    private let costMax: Int
-    private let state = Mutex(State())
-
-    /// - Parameter bytes: The approximate memory limit.
-    init(bytes: Int) { costMax = bytes }
-
-    func find(_ roomIDs: [RoomID]) -> [PublicRoom?] {
-        state.withLock { state in roomIDs.map { state.rooms[$0] } }
-    }
-
-    /// The number of calls to `removeAll`.
-    var generation: Int { state.withLock { $0.generation } }
-
-    /// Stores entries, unless the cache was emptied after `generation` was read. The entries may
-    /// then contain erased text.
-    func keep(_ rooms: [PublicRoom], since generation: Int) {
-        state.withLock { state in
-            guard state.generation == generation else { return }
-            for room in rooms {
-                if state.cost + room.cost > costMax { state = State(generation: generation) }
-                let before = state.rooms.updateValue(room, forKey: room.roomID)
-                state.cost += room.cost - (before?.cost ?? 0)
-            }
-        }
-    }
-
-    func removeAll() { state.withLock { $0 = State(generation: $0.generation + 1) } }
-}
-
 extension ReadView {
     /// Returns a page of the public room directory from all partitions, largest rooms first. A
     /// token is `o` followed by the number of preceding rooms.
@@ -145,19 +97,22 @@ extension ReadView {
                 1,
                 min(request.limit ?? settings.publicRoomsMax, settings.publicRoomsMax)
             )
-            var listed = try listedRooms()
+            var listed = try publishedRooms().compactMap { room -> (id: RoomID, joined: UInt64)? in
+                guard let size = try room.size(), !size.isErased else { return nil }
+                return (room.roomID, size.joined)
+            }
             let query = SearchQuery(request.searchTerm ?? "")
             if !query.isEmpty || request.roomTypes != nil {
                 var filter = RoomListFilter()
                 filter.types = request.roomTypes
-                listed = try listed.compactMap { entry in
-                    let room = try details(entry)
-                    guard query.matches(room.searchText) else { return nil }
-                    return filter.permits(type: room.roomType) ? room : nil
+                listed = try listed.filter { entry in
+                    guard let room = try publicSummary(of: entry.id) else { return false }
+                    return query.matches(room.searchText) && filter.permits(type: room.roomType)
                 }
             }
-            let page = try listed.dropFirst(offset).prefix(limit).map {
-                try details($0)
+            listed.sort { ($1.joined, $0.id) < ($0.joined, $1.id) }
+            let page = try listed.dropFirst(offset).prefix(limit).compactMap {
+                try publicSummary(of: $0.id)
             }
             return write(page, offset: offset, limit: limit, total: listed.count)
         }
@@ -189,59 +144,10 @@ extension ReadView {
         return offset
     }
 
-    /// Returns all listed rooms. Cached entries are reused for rooms in which the change feed
-    /// reports no activity.
-    private func listedRooms() throws -> [PublicRoom] {
-        var listed: [(roomID: RoomID, partition: PartitionID)] = []
-        for partition in served {
-            listed += try reader(partition).publicRooms().map { ($0, partition) }
-        }
-        let generation = service.caches.directory.generation
-        let known = service.caches.directory.find(listed.map(\.roomID))
-        let activity = service.feed.activity(
-            of: zip(listed, known).map { ($0.roomID, $0.partition, $1?.asOf ?? .zero) }
-        )
-        var found: [PublicRoom] = []
-        var refreshed: [PublicRoom] = []
-        for (number, (roomID, partition)) in listed.enumerated() {
-            if let room = known[number], activity[number] == .quiet {
-                found.append(room)
-            } else if let room = try listedRoom(roomID, in: partition, known[number]) {
-                found.append(room)
-                refreshed.append(room)
-            }
-        }
-        service.caches.directory.keep(refreshed, since: generation)
-        return found.sorted { ($1.joined, $0.roomID) < ($0.joined, $1.roomID) }
-    }
-
-    private func listedRoom(
-        _ roomID: RoomID,
-        in partition: PartitionID,
-        _ known: PublicRoom?
-    ) throws -> PublicRoom? {
-        let reader = reader(partition)
-        guard let row = try reader.room(roomID), let head = try reader.head(row) else { return nil }
+    private func loadSummary(_ rows: RoomRows) throws -> PublicRoom? {
         // Spaces can still name an erased room as a child.
-        if case .destroyed = decryptor.key(row.keyID) { return nil }
-        // A receipt counts as activity but adds no event, so the entry may still be valid.
-        if var known, known.last == head.lastPosition {
-            known.asOf = applied(partition)
-            return known
-        }
-        return PublicRoom(
-            roomID: roomID,
-            joined: Int(head.counts.joined),
-            last: head.lastPosition,
-            asOf: applied(partition)
-        )
-    }
-
-    private func details(_ entry: PublicRoom) throws -> PublicRoom {
-        if entry.hasDetails { return entry }
-        let generation = service.caches.directory.generation
-        var entry = entry
-        guard let rows = try rows(of: entry.roomID) else { return entry }
+        guard let room = try RoomMetadata(rows, self), !room.state.isErased else { return nil }
+        var entry = PublicRoom(roomID: rows.roomID, joined: Int(room.head.counts.joined))
         func content(_ type: ByteString) throws -> JSONView? {
             guard let event = try rows.currentState(type) else { return nil }
             return try? JSONDocument(parsing: event.content).root
@@ -263,18 +169,13 @@ extension ReadView {
         entry.guestsMayJoin =
             try content("m.room.guest_access")?["guest_access"]?.isString("can_join") ?? false
         entry.searchText = SearchText(entry.name, entry.topic, entry.alias)
-        entry.hasDetails = true
-        service.caches.directory.keep([entry], since: generation)
         return entry
     }
 
     /// Returns the summary of a room for non-members, or nil if the room does not exist or is out
     /// of service.
     func publicSummary(of roomID: RoomID) throws -> PublicRoom? {
-        let partition = service.map.partition(of: roomID)
-        guard served.contains(partition) else { return nil }
-        let known = service.caches.directory.find([roomID])[0]
-        return try listedRoom(roomID, in: partition, known).map { try details($0) }
+        try service.caches.directory.summaries.value(of: roomID, in: self, load: loadSummary)
     }
 
     /// Serves `GET /rooms/{roomId}/aliases`: the current local aliases. The requester must be

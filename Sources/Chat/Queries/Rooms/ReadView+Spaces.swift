@@ -64,10 +64,15 @@ extension ReadView {
     private static var hierarchyPageMax: Int { 50 }
     /// The cost of visiting a room, in rows.
     private static var hierarchyRoomRows: Int { 10 }
+    /// The time for which a traversal is continued. The user's access to the rooms of earlier pages
+    /// can change, which would shift the later pages.
+    private static var hierarchyWalkMilliseconds: UInt64 { 60_000 }
 
     /// Returns the rooms of a space and its subspaces that the requester may preview, in
-    /// depth-first pre-order. Each page traverses from the root again, so no state is stored
-    /// between pages.
+    /// depth-first pre-order.
+    ///
+    /// A token is the number of preceding rooms, so it is valid on every node. A node continues its
+    /// cached traversal if it has one, and otherwise traverses the earlier pages again.
     ///
     /// - Throws: `M_TOO_LARGE` for a page that starts beyond `ReadSettings.hierarchyRowsMax`.
     package func hierarchy(
@@ -78,55 +83,105 @@ extension ReadView {
         try mappingErrors {
             let skipped = try offset(request.from)
             let limit = max(1, min(request.limit ?? Self.hierarchyPageMax, Self.hierarchyPageMax))
-            var waiting = [(roomID: roomID, depth: 0)]
-            var seen: Set<RoomID> = []
+            let key = HierarchyWalk.Key(
+                userID: requester.userID,
+                root: roomID,
+                depthMax: request.depthMax,
+                isSuggestedOnly: request.isSuggestedOnly
+            )
+            var walk = try walk(for: key, upTo: skipped)
             var shown = 0
-            var passed = 0
-            var rowsLeft = settings.hierarchyRowsMax
+            // The rows that a traversal does not read when it skips this page.
+            var pageRows = 0
             var hasMore = false
             var writer = JSONWriter(reserving: 16_384)
             writer.beginObject()
             writer.key("rooms")
             writer.beginArray()
-            while let (id, depth) = waiting.popLast() {
-                guard seen.insert(id).inserted else { continue }
-                rowsLeft -= Self.hierarchyRoomRows
-                guard rowsLeft >= 0 else { break }
-                guard let room = try publicSummary(of: id),
-                    try mayPreview(of: room, requester.userID)
-                else {
-                    guard depth > 0 else {
-                        throw MatrixError.forbidden("You do not have permission to view this room")
-                    }
-                    continue
-                }
+            while let (room, depth) = try nextVisibleRoom(of: &walk, for: requester.userID) {
                 if shown == limit || writer.bytes.count >= settings.pageBytesMax {
                     hasMore = true
                     break
                 }
-                let descends = depth < request.depthMax ?? .max
+                walk.visitNext(cost: Self.hierarchyRoomRows)
+                let (descends, rowsBefore) = (depth < request.depthMax ?? .max, walk.rowsLeft)
                 let children: [SpaceChild] =
-                    descends || passed >= skipped
-                    ? try self.children(of: room, rowsLeft: &rowsLeft).filter {
+                    descends || walk.passed >= skipped
+                    ? try self.children(of: room, rowsLeft: &walk.rowsLeft).filter {
                         $0.isSuggested || !request.isSuggestedOnly
                     } : []
-                guard rowsLeft >= 0 else { break }
-                if descends { waiting += children.reversed().map { ($0.roomID, depth + 1) } }
-                passed += 1
-                guard passed > skipped else { continue }
+                guard walk.rowsLeft >= 0 else { break }
+                if !descends {
+                    pageRows += rowsBefore - walk.rowsLeft
+                } else if room.roomType == "m.space" {
+                    let index = applied(store.partition(of: room.roomID))
+                    walk.enter(room.roomID, at: depth, children.map(\.roomID), asOf: index)
+                }
+                walk.passed += 1
+                guard walk.passed > skipped else { continue }
                 shown += 1
                 write(room, children, into: &writer)
             }
-            guard rowsLeft >= 0 || shown > 0 else {
+            guard walk.rowsLeft >= 0 || shown > 0 else {
                 throw MatrixError.tooLarge(
                     "The space is too large. Set max_depth, or list each subspace separately."
                 )
             }
             writer.endArray()
-            if hasMore || rowsLeft < 0 { writer.member("next_batch", "o\(passed)") }
+            if hasMore || walk.rowsLeft < 0 { writer.member("next_batch", "o\(walk.passed)") }
             writer.endObject()
+            walk.rowsLeft += pageRows
+            if hasMore { service.caches.directory.walks.insert(walk, for: key) }
             return writer.finish()
         }
+    }
+
+    /// Returns the cached traversal if it has passed at most `skipped` rooms, its spaces are
+    /// unchanged and the user may still see the spaces that it is in. Otherwise returns a new one.
+    private func walk(for key: HierarchyWalk.Key, upTo skipped: Int) throws -> HierarchyWalk {
+        if let walk = service.caches.directory.walks.remove(key), walk.passed <= skipped,
+            now() < walk.startedAt.adding(milliseconds: Self.hierarchyWalkMilliseconds),
+            walk.spaces.allSatisfy({
+                serves($0.roomID) && hasSameEvents($0.roomID, since: $0.index)
+            }),
+            try walk.path.allSatisfy({ try preview(of: $0, for: key.userID) != nil })
+        {
+            return walk
+        }
+        return HierarchyWalk(
+            startedAt: now(),
+            rowsLeft: settings.hierarchyRowsMax,
+            waiting: [(key.root, 0)]
+        )
+    }
+
+    /// Advances to the next new room that the user may preview, and returns it without visiting it.
+    /// Returns nil at the end, or with a negative `rowsLeft` if the budget is exhausted.
+    private func nextVisibleRoom(
+        of walk: inout HierarchyWalk,
+        for userID: UserID
+    ) throws -> (room: PublicRoom, depth: Int)? {
+        while let (id, depth) = walk.waiting.last {
+            if walk.seen.contains(id) {
+                walk.waiting.removeLast()
+                continue
+            }
+            if walk.rowsLeft < Self.hierarchyRoomRows {
+                walk.rowsLeft = -1
+                return nil
+            }
+            if let room = try preview(of: id, for: userID) { return (room, depth) }
+            guard depth > 0 else {
+                throw MatrixError.forbidden("You do not have permission to view this room")
+            }
+            walk.visitNext(cost: Self.hierarchyRoomRows)
+        }
+        return nil
+    }
+
+    /// Returns the summary of a room if the user may see it.
+    private func preview(of roomID: RoomID, for userID: UserID) throws -> PublicRoom? {
+        try publicSummary(of: roomID).flatMap { try mayPreview(of: $0, userID) ? $0 : nil }
     }
 
     private func write(
@@ -181,9 +236,7 @@ extension ReadView {
         by requester: Requester
     ) throws(MatrixError) -> [UInt8] {
         try mappingErrors {
-            guard let room = try publicSummary(of: roomID),
-                try mayPreview(of: room, requester.userID)
-            else {
+            guard let room = try preview(of: roomID, for: requester.userID) else {
                 throw MatrixError.notFound(
                     "Room not found, or you do not have permission to view it"
                 )

@@ -85,4 +85,9 @@ extension StateReader {
     package func agentGrants(of user: UserID) throws -> [AgentGrantsRow.Grant] {
         try self[keys.agentGrants(user)]?.grants ?? []
     }
+
+    /// Returns the users who have a row of grants.
+    package func usersWithAgentGrants() throws -> [UserID] {
+        try named(RowPrefix<AgentGrantsRow>(keys.key(.agentGrants)), as: UserID.self).map(\.name)
+    }
 }

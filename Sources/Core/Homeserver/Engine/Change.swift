@@ -60,6 +60,8 @@ package enum Change: Sendable, Hashable {
     case groups
     /// A user left a linked room, or its rules or the records of its linked members changed.
     case linkedRoom(RoomID)
+    /// A room was created, or was added to or removed from the public directory.
+    case roomListing(RoomID)
     case keyBlock
     case keysDestroyed([UInt64])
     /// An uploaded file was stored, removed or quarantined.
@@ -79,7 +81,7 @@ extension Change {
             true
         case .room, .redaction, .receipts, .deviceLists, .recipients, .membership, .user,
             .messagesDropped, .toDevice, .keysClaimed,
-            .groups, .linkedRoom, .accountHome,
+            .groups, .linkedRoom, .roomListing, .accountHome,
             .tokensRevoked, .profile, .deactivated, .locked, .outbox, .delayedEvent, .integrations,
             .deliveryCursor, .keyBlock, .keysDestroyed, .media, .partitionReplaced:
             false

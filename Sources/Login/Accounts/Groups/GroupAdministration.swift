@@ -34,22 +34,6 @@ package struct GroupAdministration: Sendable {
         try await gateway.reading.latestGroups(.confirmedIfReachable).groups(of: user).map(\.name)
     }
 
-    /// Returns the names of every user's groups, without the built-in one.
-    package func groupNamesByUser() async throws -> [UserID: [String]] {
-        let view = try await gateway.reading.latestGroups(.confirmedIfReachable)
-        var names: [UserID: [String]] = [:]
-        for group in try view.groups() where group.source != .builtIn {
-            for user in try view.members(of: group) { names[user, default: []].append(group.name) }
-        }
-        return names
-    }
-
-    /// Returns the members of a group in order, or throws `M_NOT_FOUND`.
-    package func members(ofGroup name: String) async throws -> [UserID] {
-        let view = try await gateway.reading.latestGroups(.confirmedIfReachable)
-        return try view.members(of: view.group(named: name))
-    }
-
     /// Returns whether any group is linked to a room.
     package func hasLinks() async throws -> Bool {
         let view = try await gateway.reading.latestGroups()

@@ -17,14 +17,15 @@ extension AdminCommands {
             throw AdminFailure.badArgument("The argument `role` must be one of: \(names).")
         }
         return try waiting { [gateway] in
-            let groups = try await GroupAdministration(gateway).groupNamesByUser()
-            let view = try await gateway.reading.latestOfAccounts(.confirmedIfReachable)
-            let (activity, now) = (try view.lastActivityByUser(), gateway.time)
+            let groups = try await gateway.reading.latestGroups(.confirmedIfReachable)
+            let (view, now) = (groups.view, gateway.time)
+            let needsActivity = inactivity != nil || request.sort == .activity
+            let activity = needsActivity ? try view.lastActivityByUser() : [:]
             let needsNames = !paging.search.isEmpty || request.sort == .name
             let names = needsNames ? try view.displayNames() : [:]
-            var found = try view.accounts()
-            if let group = request.group {
-                let members = Set(try await GroupAdministration(gateway).members(ofGroup: group))
+            var found = try view.listedAccounts()
+            if let name = request.group {
+                let members = Set(try groups.membersByGroup()[groups.group(named: name).id] ?? [])
                 found = found.filter { members.contains($0.userID) }
             }
             if request.nearLimit == true {
@@ -51,13 +52,7 @@ extension AdminCommands {
                     return query.matches(SearchText(id, names[$0.userID]))
                 }
             }
-            if let status = request.status {
-                let known = try view.usersWithLoginRows()
-                found = try found.filter {
-                    try $0.status(hasLoginRows: known.contains($0.userID)) == status
-                }
-            }
-            found = try found.filter { try matches($0, request) }
+            found = try filter(found, by: request, in: view)
             let page = paging.page(of: found, descending: request.descending == true) { account in
                 let id = account.userID
                 return switch request.sort ?? .id {
@@ -67,23 +62,49 @@ extension AdminCommands {
                 case .activity: ListPosition(id, number: activity[id]?.milliseconds ?? 0)
                 }
             }
-            let users = try page.items.map { account in
+            let groupsByUser = try groups.groupsByUser()
+            let users = try page.items.compactMap { try view.account($0.userID) }.map { account in
                 var user = try summary(of: account, account.factors())
-                user.groups = groups[account.userID] ?? []
-                user.lastActiveAt = activity[account.userID].map { Int64($0.milliseconds) }
+                user.groups = groupsByUser[account.userID]?.map(\.name) ?? []
+                user.lastActiveAt = try view.lastActivity(of: account.userID).map {
+                    Int64($0.milliseconds)
+                }
                 return user
             }
             return UserListResponse(users: users, total: found.count, next: page.next)
         }
     }
 
-    private func matches(_ account: AccountView, _ request: UserListRequest) throws -> Bool {
-        if let role = request.role, gateway.role(of: account.userID).name != role { return false }
-        if let kind = request.kind, account.kind.fields.kind != kind { return false }
-        if request.exposed == true, try !LoginRules(gateway).isExposed(account) { return false }
-        guard request.withoutMFA else { return true }
-        return try !account.isDeactivated && !account.isServerNoticesUser
-            && !account.factors().requiresSecondFactor
+    /// Applies the filters for the role, the kind, the status and the factors. The last two read all
+    /// accounts.
+    private func filter(
+        _ accounts: [ListedAccount],
+        by request: UserListRequest,
+        in view: ReadView
+    ) throws -> [ListedAccount] {
+        let found = accounts.filter { account in
+            if let role = request.role, gateway.role(of: account.userID).name != role {
+                return false
+            }
+            return request.kind == nil || account.kind.fields.kind == request.kind
+        }
+        guard request.status != nil || request.exposed == true || request.withoutMFA else {
+            return found
+        }
+        let users = Set(found.map(\.userID))
+        let known = request.status == nil ? [] : try view.usersWithLoginRows()
+        return try view.accounts().filter { account in
+            guard users.contains(account.userID) else { return false }
+            if let status = request.status,
+                try account.status(hasLoginRows: known.contains(account.userID)) != status
+            {
+                return false
+            }
+            if request.exposed == true, try !LoginRules(gateway).isExposed(account) { return false }
+            guard request.withoutMFA else { return true }
+            return try !account.isDeactivated && !account.isServerNoticesUser
+                && !account.factors().requiresSecondFactor
+        }.map(ListedAccount.init)
     }
 
     func showUser(_ request: NameRequest, as role: Role) throws -> UserResponse {

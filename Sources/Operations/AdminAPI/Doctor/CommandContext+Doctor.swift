@@ -120,7 +120,9 @@ extension AdminCommands {
                 counts.activeOwners += 1
             }
         }
-        counts.external = try view.accounts().count { $0.kind.isExternal && !$0.isDeactivated }
+        counts.external = try view.listedAccounts().count {
+            $0.kind.isExternal && !$0.isDeactivated
+        }
         let users = try roles(nil).usersWithoutApprover()
         counts.withoutApprover = users.count
         if role.has(.readAccess) { counts.namesWithoutApprover = users.map(\.raw) }

@@ -26,8 +26,9 @@ extension AdminCommands {
 
     func listGroups() throws -> GroupListResponse {
         try withGroups { view in
-            GroupListResponse(
-                groups: try view.groups().map { try view.summary(of: $0, view.members(of: $0)) },
+            let members = try view.membersByGroup()
+            return GroupListResponse(
+                groups: try view.groups().map { try view.summary(of: $0, members[$0.id] ?? []) },
                 heldRemovals: Int64(try view.control.heldUserCount())
             )
         }
@@ -37,11 +38,10 @@ extension AdminCommands {
         let paging = try Paging(search: nil, after: request.after, limit: request.limit)
         return try withGroups { view in
             let group = try view.group(named: request.group)
-            let members = try view.members(of: group)
+            let members = try view.membersByGroup()[group.id] ?? []
             var response = GroupResponse(summary: try view.summary(of: group, members))
-            let rest = members.drop { $0 <= UserID(trusted: paging.after ?? "") }
-            response.users = rest.prefix(paging.limit).map(\.raw)
-            if rest.count > paging.limit { response.next = response.users.last }
+            let page = paging.page(of: members, descending: false) { ListPosition($0) }
+            (response.users, response.next) = (page.items.map(\.raw), page.next)
             for link in try view.links(of: group) {
                 let state = try view.state(of: link)
                 var summary = GroupLinkSummary(

@@ -19,37 +19,37 @@ extension AdminCommands {
                 try await gateway.reading.latestOfAll(.confirmedIfReachable), gateway.time
             )
             let found = try rooms(matching: paging.search, in: view).filter { room in
-                if let kind = request.kind, try room.state.kind() != kind { return false }
+                if let kind = request.kind, try room.kind() != kind { return false }
                 if let inactivity, try room.lastActivity().adding(milliseconds: inactivity) > now {
                     return false
                 }
-                return try request.withoutAdministrator != true || room.needsAdministrator()
+                return try request.withoutAdministrator != true
+                    || view.metadata(of: room.roomID)?.needsAdministrator() == true
             }
             let page = try paging.page(of: found, descending: request.descending == true) { room in
                 let id = room.roomID
                 return switch request.sort ?? .id {
                 case .id: ListPosition(id)
                 case .name: ListPosition(id, name: try room.name())
-                case .members: ListPosition(id, number: UInt64(room.head.counts.joined))
-                case .events: ListPosition(id, number: room.head.depth)
+                case .members: ListPosition(id, number: try room.joinedCount())
+                case .events: ListPosition(id, number: try room.eventCount())
                 case .activity: ListPosition(id, number: try room.lastActivity().milliseconds)
                 }
             }
-            let items = try page.items.map { try summary(of: $0, under: policy) }
+            let items = try page.items.compactMap { try view.metadata(of: $0.roomID) }
+                .map { try summary(of: $0, under: policy) }
             return RoomListResponse(rooms: items, total: found.count, next: page.next)
         }
     }
 
     /// Returns the rooms whose name or main alias contains all terms of `search`. A complete alias
     /// or room ID selects only its room.
-    private func rooms(matching search: String, in view: ReadView) throws -> [RoomMetadata] {
+    private func rooms(matching search: String, in view: ReadView) throws -> [ListedRoom] {
         if let named = try view.roomID(named: search) {
-            return try view.metadata(of: named).map { [$0] } ?? []
+            return try view.metadata(of: named) == nil ? [] : [view.listedRoom(named)]
         }
         let query = SearchQuery(search)
-        return try view.allRooms().filter {
-            try query.isEmpty || query.matches(SearchText($0.name(), $0.alias()))
-        }
+        return try view.listedRooms().filter { try query.isEmpty || $0.matches(query) }
     }
 
     func showRoom(_ request: RoomShowRequest) throws -> RoomDetailsResponse {

@@ -23,13 +23,16 @@ extension AdminCommands {
 
     func rolloutStatus() throws -> RolloutResponse {
         try waiting { [gateway] in
-            let users = try gateway.reading.localView().accounts().filter {
-                !$0.isServerNoticesUser && !$0.isIntegration && !$0.isBridged
-                    && gateway.role(of: $0.userID) == .user
-            }
+            let view = gateway.reading.localView()
             var status = RolloutResponse()
-            status.usersAdded = !users.isEmpty
-            status.usersSignedIn = try users.contains { try $0.hasSignedIn }
+            for listed in try view.listedAccounts() where gateway.role(of: listed.userID) == .user {
+                guard let account = try view.account(listed.userID), !account.isServerNoticesUser,
+                    !account.isIntegration, !account.isBridged
+                else { continue }
+                status.usersAdded = true
+                status.usersSignedIn = try account.hasSignedIn
+                if status.usersSignedIn { break }
+            }
             status.groupsLinked = try await GroupAdministration(gateway).hasLinks()
             return status
         }

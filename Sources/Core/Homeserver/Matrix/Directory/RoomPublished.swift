@@ -13,6 +13,7 @@ extension RoomPublished {
         }
         head.isPublic = isPublic
         rows.setHead(room.number, head)
+        rows.notify(.roomListing(roomID))
         if isPublic {
             rows.put(rows.keys.publicRoom(room.number), BareRow(roomID.raw))
         } else {

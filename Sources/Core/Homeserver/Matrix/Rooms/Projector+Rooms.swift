@@ -17,6 +17,7 @@ extension Projector {
         rooms[roomID] = room
         put(keys.roomByID(roomID), room)
         setHead(room.number, RoomHeadRow(lastEventID: nil, depth: 0, lastPosition: .zero))
+        notify(.roomListing(roomID))
     }
 
     mutating func head(_ room: UInt64) throws -> RoomHeadRow? {
