@@ -70,6 +70,7 @@ def test_logload_appends_to_three_nodes(server_programs, load_generators, contex
         "measure restart",
         "crowds",
         "provisioning",
+        "operations",
         "capacity one --profile demanding --users 12",
         "capacity one --overload 5",
         "sends three",
