@@ -60,7 +60,7 @@ extension ReadService {
     }
 
     /// Describes everything that the lists take from their caches.
-    fileprivate func lists() throws -> [String] {
+    fileprivate func lists(withMembers: Bool = true) throws -> [String] {
         let (view, groups) = (localView(), localGroups())
         var lines = try view.listedRooms().map { room in
             try "\(room.roomID) \(room.name() ?? "") \(room.matches(SearchQuery("1"))) "
@@ -68,7 +68,9 @@ extension ReadService {
                 + "\(room.kind()?.rawValue ?? "")"
         }
         lines += try view.listedAccounts().map { "\($0)" }
-        lines += try groups.membersByGroup().map { "\($0.key) \($0.value.sorted())" }
+        if withMembers {
+            lines += try groups.membersByGroup().map { "\($0.key) \($0.value.sorted())" }
+        }
         lines += try groups.groupsByUser().map { "\($0.key) \($0.value.map(\.name))" }
         lines.append(String(decoding: try view.publicRooms(PublicRoomsRequest()), as: UTF8.self))
         return lines.sorted()
@@ -150,6 +152,20 @@ struct ListCacheTests {
         #expect(try world.reads.during { _ = try world.service.lists() } <= 40)
     }
 
+    @Test("Only the built-in group cannot be listed while a partition is out of service")
+    func groupsDuringOutage() throws {
+        let world = SyncWorld()
+        world.user(alice)
+        let group = UserGroupRow(id: UserGroupID(trusted: "g"), name: "Team")
+        let changes: [GroupChanged] = [.group(group), .member(group.id, alice, isMember: true)]
+        world.apply(changes.map(Fact.groupChanged), in: .control)
+        #expect(try world.service.localGroups().listedMembers(of: .allStaff) == [alice])
+        world.withheld = [world.map.partition(of: alice)]
+        let groups = world.service.localGroups()
+        #expect(throws: (any Error).self) { try groups.membersByGroup() }
+        #expect(try groups.listedMembers(of: group) == [alice])
+    }
+
     @Test(
         "The lists equal those of a restarted node after random changes, erasures and snapshots",
         arguments: [UInt64(1), 2]
@@ -202,7 +218,8 @@ struct ListCacheTests {
                 world.destroyKey(of: room)
             case 9 where partition != world.map.partition(of: space):
                 world.withheld = [partition]
-                #expect(try world.service.lists() == world.restarted().0.lists())
+                let expected = try world.restarted().0.lists(withMembers: false)
+                #expect(try world.service.lists(withMembers: false) == expected)
                 world.withheld = []
             default:
                 for (id, log) in world.log {

@@ -58,16 +58,27 @@ extension GroupView {
         )
     }
 
-    /// Returns the members of each group that has any, in no particular order.
-    package func membersByGroup() throws -> [UserGroupID: [UserID]] {
-        var members: [UserGroupID: [UserID]] = [:]
-        for (user, groups) in try groupsByUser() {
-            for group in groups { members[group.id, default: []].append(user) }
+    /// Returns the members of a group in no particular order. Like `members`, it throws for the
+    /// built-in group if a partition with accounts is out of service.
+    package func listedMembers(of group: UserGroupRow) throws -> [UserID] {
+        guard group.source == .builtIn else {
+            return try groupsByUser().filter { $0.value.contains { $0.id == group.id } }.map(\.key)
+        }
+        // The index omits the accounts of such a partition.
+        guard view.store.withheld.isDisjoint(with: view.store.accountPartitions) else {
+            return try members(of: group)
         }
         let roles = try control.assignedRoles()
-        for account in try view.listedAccounts()
-        where Self.isStaff(account.kind, account.isDeactivated, role: roles[account.userID]) {
-            members[UserGroupRow.allStaff.id, default: []].append(account.userID)
+        return try view.listedAccounts()
+            .filter { Self.isStaff($0.kind, $0.isDeactivated, role: roles[$0.userID]) }
+            .map(\.userID)
+    }
+
+    /// Like `listedMembers`, for all groups. A stored group without members is omitted.
+    package func membersByGroup() throws -> [UserGroupID: [UserID]] {
+        var members = [UserGroupRow.allStaff.id: try listedMembers(of: .allStaff)]
+        for (user, groups) in try groupsByUser() {
+            for group in groups { members[group.id, default: []].append(user) }
         }
         return members
     }

@@ -25,7 +25,7 @@ extension AdminCommands {
             let names = needsNames ? try view.displayNames() : [:]
             var found = try view.listedAccounts()
             if let name = request.group {
-                let members = Set(try groups.membersByGroup()[groups.group(named: name).id] ?? [])
+                let members = Set(try groups.listedMembers(of: groups.group(named: name)))
                 found = found.filter { members.contains($0.userID) }
             }
             if request.nearLimit == true {

@@ -38,7 +38,7 @@ extension AdminCommands {
         let paging = try Paging(search: nil, after: request.after, limit: request.limit)
         return try withGroups { view in
             let group = try view.group(named: request.group)
-            let members = try view.membersByGroup()[group.id] ?? []
+            let members = try view.listedMembers(of: group)
             var response = GroupResponse(summary: try view.summary(of: group, members))
             let page = paging.page(of: members, descending: false) { ListPosition($0) }
             (response.users, response.next) = (page.items.map(\.raw), page.next)
