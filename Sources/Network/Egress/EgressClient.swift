@@ -60,6 +60,7 @@ package final class EgressClient: Sendable {
     /// they load all system trust roots.
     private let tls = Mutex<[Bool: NIOSSLContext]>([:])
     private let idle = IdleConnections()
+    private let isStopped = Mutex(false)
 
     package init(_ settings: Settings) {
         self.settings = settings
@@ -90,6 +91,7 @@ package final class EgressClient: Sendable {
 
     /// Stops the client's threads. Requests in flight fail.
     package func stop() {
+        isStopped.withLock { $0 = true }
         resolverPool.stop()
         slowResolverPool.stop()
         group.shutdownGracefully { _ in }
@@ -118,13 +120,24 @@ package final class EgressClient: Sendable {
     /// Sends a request. `done` is called once and must not block.
     @discardableResult
     package func call(_ request: EgressRequest, _ done: @escaping Done) -> EgressCall {
-        let url = request.url
         let call = EgressCall(done)
-        guard settings.policy.allows(url.host) else {
-            call.end(.failure(.notListed(host: url.host)))
+        guard settings.policy.allows(request.url.host) else {
+            call.end(.failure(.notListed(host: request.url.host)))
             return call
         }
         let loop = group.next()
+        let isTaken = isStopped.withLock { isStopped in
+            if !isStopped { loop.execute { [self] in start(request, call, on: loop) } }
+            return !isStopped
+        }
+        if !isTaken { call.end(.failure(.stopped)) }
+        return call
+    }
+
+    /// Starts a request on its event loop. It uses a resolver thread only if a step would block.
+    private func start(_ request: EgressRequest, _ call: EgressCall, on loop: any EventLoop) {
+        guard !call.isFinished else { return }
+        let url = request.url
         let timeout = TimeAmount.milliseconds(timeoutMilliseconds(of: request))
         let deadline = loop.scheduleRepeatedTask(initialDelay: timeout, delay: timeout) { _ in
             if !call.hasReceivedData.exchange(false, ordering: .relaxed) {
@@ -132,19 +145,29 @@ package final class EgressClient: Sendable {
             }
         }
         call.whenFinished { deadline.cancel() }
+        let verifiesHost = !tunnelsToAddress(url)
+        do {
+            let known = url.isSecure ? tls.withLockIfAvailable { $0[verifiesHost] } ?? nil : nil
+            if known != nil || !url.isSecure,
+                let routes = try routes(for: request, resolve: cachedAddresses)
+            {
+                return send(request, call, by: routes, known, on: loop)
+            }
+        } catch { return call.fail(error) }
         let isSlow = dnsCache.withLock { $0[ByteString(url.host)]?.wasSlow == true }
         let isTaken = (isSlow ? slowResolverPool : resolverPool).submit { [self] in
             guard !call.isFinished else { return }
             do {
-                let routes = try routes(for: request)
-                let tls = try url.isSecure ? context(verifiesHost: !tunnelsToAddress(url)) : nil
+                guard let routes = try routes(for: request, resolve: addresses) else {
+                    throw EgressFailure.unknownHost
+                }
+                let tls = try url.isSecure ? context(verifiesHost: verifiesHost) : nil
                 // This must be the last step on this thread, because the request may finish and
                 // its loop may stop immediately.
                 loop.execute { [self] in send(request, call, by: routes, tls, on: loop) }
             } catch { call.fail(error) }
         }
         if !isTaken { call.end(.failure(.stopped)) }
-        return call
     }
 
     private func timeoutMilliseconds(of request: EgressRequest) -> Int64 {
@@ -155,8 +178,11 @@ package final class EgressClient: Sendable {
         IPAddress(url.host) != nil && settings.policy.proxy(for: url.host) != nil
     }
 
-    /// Resolves and checks the host, and returns the routes to try. This function blocks.
-    private func routes(for request: EgressRequest) throws -> [EgressRoute] {
+    /// Resolves and checks the host, and returns the routes to try. Returns nil if `resolve` does.
+    private func routes(
+        for request: EgressRequest,
+        resolve: (String) -> [IPAddress]?
+    ) throws -> [EgressRoute]? {
         let url = request.url
         func route(_ address: IPAddress, _ port: Int, target: String? = nil) -> EgressRoute {
             EgressRoute(
@@ -167,7 +193,7 @@ package final class EgressClient: Sendable {
                 proxyTarget: target.map { "\(HostAndPort.bracketed($0)):\(url.port)" }
             )
         }
-        let found = addresses(of: url.host)
+        guard let found = resolve(url.host) else { return nil }
         let permitted = found.filter { permits($0, request) }
         let failure: EgressFailure = found.isEmpty ? .unknownHost : .notAllowed
         guard let proxy = settings.policy.proxy(for: url.host) else {
@@ -189,21 +215,22 @@ package final class EgressClient: Sendable {
             }
             target = address.description
         }
-        let proxies = addresses(of: proxy.host).prefix(Self.connectAttemptsMax)
+        guard let proxies = resolve(proxy.host)?.prefix(Self.connectAttemptsMax) else { return nil }
         guard !proxies.isEmpty else {
             throw EgressFailure.unreachable("the host name of the proxy cannot be resolved")
         }
         return proxies.map { route($0, proxy.port, target: target) }
     }
 
+    private func cachedAddresses(of host: String) -> [IPAddress]? {
+        dnsCache.withLock { $0[ByteString(host)].flatMap { $0.until > .now ? $0.addresses : nil } }
+    }
+
     /// Resolves a host, caching the result for a minute because many devices share one push
-    /// gateway. Each request checks the addresses again.
+    /// gateway. Each request checks the addresses again. This function blocks.
     private func addresses(of host: String) -> [IPAddress] {
+        if let cached = cachedAddresses(of: host) { return cached }
         let begun = MonotonicTime.now
-        let cached = dnsCache.withLock { dnsCache in
-            dnsCache[ByteString(host)].flatMap { $0.until > begun ? $0.addresses : nil }
-        }
-        if let cached { return cached }
         let addresses = settings.resolve(host)
         let now = MonotonicTime.now
         dnsCache.withLock { dnsCache in

@@ -1,3 +1,4 @@
+import Dispatch
 import Egress
 import HTTPService
 import Logging
@@ -154,6 +155,38 @@ struct EgressTests {
             let plain = try await post(client, "http://push.example.org/x")
             #expect(plain == .failure(.notAllowed), "outside nothing goes without TLS")
             #expect(seen.count == 0)
+        }
+    }
+
+    @Test("A cached address needs no resolver thread, and is checked again for each request")
+    func cachedAddress() async throws {
+        try await withServer { port, seen in
+            let isAllowed = Atomic(true)
+            let mayResolve = DispatchSemaphore(value: 0)
+            let (lookups, lookup) = AsyncStream.makeStream(of: String.self)
+            let client = client {
+                $0.resolverThreads = 1
+                $0.isAllowedPrivateAddress = { _ in isAllowed.load(ordering: .relaxed) }
+                $0.resolve = { host in
+                    lookup.yield(host)
+                    mayResolve.wait()
+                    return host == "push.test" ? [IPAddress("127.0.0.1")].compactMap(\.self) : []
+                }
+            }
+            defer { mayResolve.signal() }
+            mayResolve.signal()
+            let url = "http://push.test:\(port)/x"
+            _ = try await post(client, url).get()
+            async let stalled = post(client, "http://slow.test:\(port)/x")
+            for await host in lookups where host == "slow.test" { break }
+            #expect(try await post(client, url).get().status == 200)
+            isAllowed.store(false, ordering: .relaxed)
+            #expect(try await post(client, url) == .failure(.notAllowed))
+            #expect(seen.count == 2)
+            mayResolve.signal()
+            #expect(try await stalled == .failure(.unknownHost))
+            client.stop()
+            #expect(try await post(client, url) == .failure(.stopped))
         }
     }
 
