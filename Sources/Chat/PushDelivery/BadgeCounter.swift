@@ -7,12 +7,32 @@ struct BadgeCounter {
     private var unreadRooms: Set<RoomID> = []
     /// The rooms that must be counted again, or nil for all rooms.
     private var changedRooms: Set<RoomID>?
+    /// The rooms in which the last count did not find the user's membership.
+    private var unconfirmedRooms: Set<RoomID> = []
     private var invitations: Int?
+
+    /// Returns whether the room's own state has shown that the user is joined. The account's list of
+    /// rooms can lag behind it.
+    func hasConfirmedMembership(in room: RoomID) -> Bool {
+        changedRooms != nil && !unconfirmedRooms.contains(room)
+    }
 
     mutating func invalidate(_ room: RoomID) { changedRooms?.insert(room) }
 
+    /// Handles a receipt or an own event, which cannot make a room unread.
+    mutating func invalidateIfUnread(_ room: RoomID) {
+        if unreadRooms.contains(room) { invalidate(room) }
+    }
+
+    /// Records that a room has an unread notification, so that it need not be counted.
+    mutating func setUnread(_ room: RoomID) {
+        unreadRooms.insert(room)
+        changedRooms?.remove(room)
+    }
+
     mutating func invalidateMembership(in room: RoomID, isJoined: Bool) {
         invitations = nil
+        unconfirmedRooms.remove(room)
         guard !isJoined else { return invalidate(room) }
         unreadRooms.remove(room)
         changedRooms?.remove(room)
@@ -29,8 +49,11 @@ struct BadgeCounter {
     ) -> Int {
         var unreadable: Set<RoomID> = []
         for room in changedRooms ?? rooms {
-            let count = try? view.unreadCount(of: reader, in: room)
-            if count == nil { unreadable.insert(room) }
+            var count: Int?
+            do { count = try view.unreadCount(of: reader, in: room) } catch {
+                unreadable.insert(room)
+            }
+            if count == nil { unconfirmedRooms.insert(room) } else { unconfirmedRooms.remove(room) }
             if count ?? 0 > 0 { unreadRooms.insert(room) } else { unreadRooms.remove(room) }
         }
         changedRooms = unreadable

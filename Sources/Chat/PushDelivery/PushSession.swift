@@ -3,7 +3,7 @@ import MatrixModel
 import Primitives
 import Queries
 
-extension PushService {
+extension PushShard {
     /// An event for which a user's push rules have not been evaluated yet.
     struct BacklogEntry {
         let room: RoomID
@@ -25,5 +25,10 @@ extension PushService {
         var spentNanoseconds: UInt64 = 0
         /// Whether the change feed has skipped events since the session was loaded.
         var hasMissedChanges = false
+
+        /// Requires a check before the queued notifications of one room, or of all rooms, are sent.
+        mutating func invalidateNotifications(in room: RoomID?) {
+            for id in Array(pushers.keys) { pushers[id]?.invalidateNotifications(in: room) }
+        }
     }
 }

@@ -53,8 +53,12 @@ struct Pusher {
     /// Whether a higher count is sent without a notification. Usually the notification that raises
     /// the count is about to follow.
     var badgeMayRise = false
-    /// Whether the pusher waits for its turn, a response, a commit or a retry.
+    /// Whether the pusher waits for a response, its removal or a retry.
     var isBusy = false
+    /// The values of `rooms` for which a request waits in the `RequestLimiter`.
+    var waitingRooms: Set<RoomID?> = []
+    /// The result of the last check of the account and the session, while it is valid.
+    var permission: PushPermission?
     private(set) var failures = 0
 
     init(
@@ -78,6 +82,16 @@ struct Pusher {
         guard pending.count > Self.pendingMax else { return }
         // A busy "mentions only" room must not displace the messages of other rooms.
         pending.remove(at: pending.firstIndex { !$0.countsAsUnread } ?? 0)
+    }
+
+    /// The rooms of the queued notifications. Nil stands for a request with only the badge count.
+    var rooms: Set<RoomID?> { pending.isEmpty ? [nil] : Set(pending.map(\.roomID)) }
+
+    /// Requires a check before the queued notifications of one room, or of all rooms, are sent.
+    mutating func invalidateNotifications(in room: RoomID?) {
+        for index in pending.indices where room == nil || pending[index].roomID == room {
+            pending[index].isKnownUnread = false
+        }
     }
 
     /// Returns the next notification to send. It drops those that have been read, and those that
@@ -145,7 +159,7 @@ extension PusherConfiguration {
             delivered["event_id"] = .string(push.eventID.raw)
             delivered["room_id"] = .string(push.roomID.raw)
             delivered["prio"] = .string(isUrgent ? "high" : "low")
-            if let details, !wantsIDsOnly {
+            if let details {
                 device["tweaks"] = .object(push.tweaks)
                 delivered["type"] = .string(push.type.raw)
                 delivered["sender"] = .string(push.sender.raw)

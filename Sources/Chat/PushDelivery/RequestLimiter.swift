@@ -5,16 +5,20 @@ import Primitives
 
 /// The next request of a pusher that has something to send.
 struct PushRequest {
+    let shard: PushShard
     let user: UserID
     let id: PusherID
     let serial: UInt64
     let url: NetworkURL
+    /// The room in whose queue the request waits, or nil for the queue of badge counts.
+    var room: RoomID?
 
     fileprivate var scopes: [RequestLimiter.Scope] { [.user(user), .gateway(url)] }
 }
 
-/// Limits on the concurrent push requests of each user and to each gateway. Each limit has a FIFO
-/// queue of the pushers that wait for it.
+/// Limits on the concurrent push requests of each user and to each gateway. The requests that wait
+/// for a limit have one FIFO queue for each room. The queues are served round-robin, so that a
+/// message to a large room does not delay other rooms.
 struct RequestLimiter {
     fileprivate enum Scope: Hashable {
         /// A request outlives a pusher that is replaced, so the limit on pushers is not enough.
@@ -32,7 +36,21 @@ struct RequestLimiter {
 
     private struct Usage {
         var inFlight = 0
-        var waiting: ArraySlice<PushRequest> = []
+        private var waiting: [RoomID?: ArraySlice<PushRequest>] = [:]
+        /// The keys of `waiting`, in the order in which they are served.
+        private var order: ArraySlice<RoomID?> = []
+
+        mutating func enqueue(_ request: PushRequest) {
+            if waiting[request.room] == nil { order.append(request.room) }
+            waiting[request.room, default: []].append(request)
+        }
+
+        mutating func dequeue() -> PushRequest? {
+            guard let room = order.popFirst() else { return nil }
+            let request = waiting[room]?.popFirst()
+            if waiting[room]?.isEmpty == false { order.append(room) } else { waiting[room] = nil }
+            return request
+        }
     }
 
     /// The scopes that have requests in flight.
@@ -40,32 +58,35 @@ struct RequestLimiter {
 
     private func isFull(_ scope: Scope) -> Bool { usage[scope]?.inFlight == scope.requestsMax }
 
-    /// Queues a request and returns true, unless the request may begin now.
-    mutating func enqueueIfFull(_ request: PushRequest) -> Bool {
-        guard let scope = request.scopes.first(where: isFull) else { return false }
-        usage[scope]?.waiting.append(request)
-        return true
-    }
-
-    mutating func begin(_ request: PushRequest) {
-        for scope in request.scopes {
-            precondition(!isFull(scope), "too many push requests are in flight")
-            usage[scope, default: Usage()].inFlight += 1
+    /// Begins a request and returns true, unless a limit is reached. The request then waits once for
+    /// each of `rooms`, and `end` returns it when its turn has come.
+    mutating func begin(_ request: PushRequest, orWaitIn rooms: () -> Set<RoomID?>) -> Bool {
+        let scopes = request.scopes
+        guard let full = scopes.first(where: isFull) else {
+            for scope in scopes { usage[scope, default: Usage()].inFlight += 1 }
+            return true
         }
+        var request = request
+        for room in rooms() {
+            request.room = room
+            usage[full]?.enqueue(request)
+        }
+        return false
     }
 
-    /// Ends a request. The caller must then call `dequeue(after:)` until it returns nil.
-    mutating func end(_ request: PushRequest) {
-        for scope in request.scopes { usage[scope]?.inFlight -= 1 }
-    }
-
-    /// Returns the next request that has waited for one of the limits of `ended`, if it has room.
-    mutating func dequeue(after ended: PushRequest) -> PushRequest? {
+    /// Ends a request, and returns the waiting requests that have begun in its place. The caller
+    /// must end each of them too.
+    mutating func end(_ request: PushRequest) -> [PushRequest] {
+        let scopes = request.scopes
+        for scope in scopes { usage[scope]?.inFlight -= 1 }
+        var begun: [PushRequest] = []
         // The gateway comes first, so that a user's next request does not overtake other users.
-        for scope in ended.scopes.reversed() where !isFull(scope) {
-            if let next = usage[scope]?.waiting.popFirst() { return next }
+        for scope in scopes.reversed() {
+            while !isFull(scope), let next = usage[scope]?.dequeue() {
+                if begin(next, orWaitIn: { [next.room] }) { begun.append(next) }
+            }
             if usage[scope]?.inFlight == 0 { usage[scope] = nil }
         }
-        return nil
+        return begun
     }
 }

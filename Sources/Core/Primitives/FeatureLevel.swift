@@ -46,6 +46,9 @@ package struct FeatureLevel: Sendable, Hashable, Comparable, CustomStringConvert
     /// Whether several commands or outbox messages at this level can share a log entry.
     package var sharesEntries: Bool { self >= FeatureLevel(3) }
 
+    /// Whether one command at this level records the progress of many pushers.
+    package var batchesPushProgress: Bool { self >= FeatureLevel(3) }
+
     /// Whether a request at this level reserves the unique names that it claims.
     package var reservesNames: Bool { self >= FeatureLevel(3) }
 

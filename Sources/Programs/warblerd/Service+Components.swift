@@ -141,9 +141,14 @@ extension Service {
             client: EgressClient(EgressClient.Settings(configuration)),
             leads: { Set(leadership.partitions) },
             isSingleNode: { node.isSingleNode },
+            featureLevel: { node.featureLevel },
             isInactive: gateway.isInactive,
             report: { gateway.reportError($0, "push delivery") },
-            perform: { (try? await gateway.perform($0, in: $1)) != nil }
+            perform: { action, partition, done in
+                gateway.run("push delivery") {
+                    done((try? await gateway.perform(action, in: partition)) != nil)
+                }
+            }
         )
         metrics.counter(.pushRequests) { Double(pushing.requests) }
         metrics.counter(.pushFailures) { Double(pushing.failures) }

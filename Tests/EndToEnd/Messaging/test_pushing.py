@@ -1,6 +1,7 @@
 """Push notification delivery, including failover between nodes."""
 
 import threading
+import time
 
 import pytest
 
@@ -14,7 +15,14 @@ from harness.push_gateway import PushGateway
 @pytest.mark.timeout(180)
 def test_unread_messages_are_pushed_despite_node_kills(context):
     settings = {"partitions": {"count": 8}, "push": {"allowed_private_networks": ["127.0.0.1"]}}
-    with PushGateway() as gateway:
+    arrivals = {}
+
+    def respond(notification):
+        key = (notification["devices"][0]["pushkey"], notification.get("event_id"))
+        arrivals.setdefault(key, []).append(time.monotonic())
+        return 200
+
+    with PushGateway(respond) as gateway:
         cluster = Cluster(context, 3, settings)
         ports = [node.port for node in cluster.nodes.values()]
         users = []
@@ -40,12 +48,12 @@ def test_unread_messages_are_pushed_despite_node_kills(context):
         def all_pushed(_):
             return all(set(sent) <= set(pushed(number)) for number in range(1, 6))
 
-        kills = 0
+        kills = []
         for _ in range(3):
             sent += [sender.send_text(room, {"msgtype": "m.text", "body": "x"}) for _ in range(10)]
             victim = cluster.busiest()
             victim.kill()
-            kills += 1
+            kills.append(time.monotonic())
             sent += [sender.send_text(room, {"msgtype": "m.text", "body": "x"}) for _ in range(10)]
             gateway.wait_until(all_pushed)
             victim.start()
@@ -56,8 +64,10 @@ def test_unread_messages_are_pushed_despite_node_kills(context):
             repeated += len(events) - len(set(events))
             first = list(dict.fromkeys(events))
             assert first == sent, "events were pushed out of order"
-        # Each kill can occur between the gateway's response and its log entry, once per device.
-        assert repeated <= kills * 5, repeated
+        # A kill repeats only the deliveries since the last commit, which happens every four seconds.
+        for (key, event), times in arrivals.items():
+            for earlier in times[:-1] if event else []:
+                assert any(-1 < kill - earlier < 6 for kill in kills), (key, event, times, kills)
         assert pushed(0) == [], "the sender received a push for their own message"
         assert all(one["counts"]["unread"] == 1 for one in gateway.notifications if "event_id" in one)
         assert not any("content" in one for one in gateway.notifications)
@@ -71,7 +81,7 @@ def test_unread_messages_are_pushed_despite_node_kills(context):
                 for one in notifications
             )
         )
-        context.note(f"{len(sent)} messages to 5 phones, {repeated} pushed twice in {kills} node kills")
+        context.note(f"{len(sent)} messages to 5 phones, {repeated} pushed twice in {len(kills)} node kills")
 
 
 @pytest.mark.ci
@@ -162,6 +172,42 @@ def test_slow_gateway_receives_64_requests_at_a_time_and_delays_no_other_gateway
         assert slow.events() == [to_all] * 100
         assert len({one["devices"][0]["pushkey"] for one in slow.notifications}) == 100
         assert len(set(slow.ports)) == 64, "the waiting requests did not reuse the connections"
+        node.stop()
+
+
+@pytest.mark.timeout(60)
+def test_message_to_a_large_room_does_not_delay_other_rooms_at_the_same_gateway(context):
+    arrived, may_respond, order = threading.Semaphore(0), threading.Semaphore(0), []
+
+    def respond(notification):
+        order.append((notification.get("event_id"), notification["devices"][0]["pushkey"]))
+        arrived.release()
+        return 200 if may_respond.acquire(timeout=30) else 503
+
+    with PushGateway(respond) as gateway:
+        node = context.node(settings={"push": {"allowed_private_networks": ["127.0.0.1"]}}).start()
+        anna, ben, *others = (Client.register(node.port, f"user{number}") for number in range(10))
+        crowded, quiet = (anna.create_room(preset="public_chat") for _ in range(2))
+        for other in others:
+            other.join(crowded)
+            for number in range(25):
+                other.post("/_matrix/client/v3/pushers/set", gateway.pusher(f"{other.user} {number}"))
+        for room in (crowded, quiet):
+            ben.join(room)
+
+        anna.send(crowded, "1", "to 200 phones")
+        assert all(arrived.acquire(timeout=30) for _ in range(64))
+        # Ben's phone waits at the end of the large room's queue when the other message arrives.
+        ben.post("/_matrix/client/v3/pushers/set", gateway.pusher("ben"))
+        to_all = anna.send(crowded, "2", "to 201 phones")
+        to_one = anna.send(quiet, "3", "to one phone")
+        while (to_one, "ben") not in order:
+            assert len(order) < 64 + 50, "the message waited for the large room"
+            may_respond.release()
+            assert arrived.acquire(timeout=30)
+
+        may_respond.release(402)
+        gateway.wait_until(lambda _: gateway.events().count(to_all) == 201)
         node.stop()
 
 

@@ -6,9 +6,9 @@ package import MatrixModel
 import MultiRaft
 import Partitions
 import Platform
-import Primitives
+package import Primitives
 package import PushDelivery
-import Queries
+package import Queries
 import Synchronization
 import Testing
 
@@ -112,6 +112,8 @@ extension TestServer {
     /// Returns a push service for this server's users, which runs until it is stopped.
     package func pushing(
         _ settings: PushService.Settings = PushService.Settings(),
+        reading: ReadService? = nil,
+        featureLevel: FeatureLevel? = nil,
         report: @escaping @Sendable (any Error) -> Void = { _ in }
     ) -> RunningPushService {
         var egress = EgressClient.Settings()
@@ -120,14 +122,19 @@ extension TestServer {
         let (node, gateway) = (node, gateway)
         let service = PushService(
             settings,
-            readService: gateway.reading,
+            readService: reading ?? gateway.reading,
             feed: feed,
             client: EgressClient(egress),
             leads: { Set(node.partitions().filter(\.isLeader).map(\.partition)) },
             isSingleNode: { true },
+            featureLevel: { featureLevel ?? node.featureLevel },
             isInactive: gateway.isInactive,
             report: report,
-            perform: { (try? await gateway.perform($0, in: $1)) != nil }
+            perform: { action, partition, done in
+                gateway.run("push delivery") {
+                    done((try? await gateway.perform(action, in: partition)) != nil)
+                }
+            }
         )
         return RunningPushService(service)
     }

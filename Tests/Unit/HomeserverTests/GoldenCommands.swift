@@ -619,6 +619,19 @@ struct GoldenCommand: Sendable, CustomStringConvertible {
             hex: "2d010440613a74" + "93a0fd0febe5b1bf4ae5108558eb282a" + "00050000000000000800"
         ),
         GoldenCommand(
+            action: .recordPushBatch(
+                RecordPushBatch([
+                    EventsPushed(
+                        userID: alice,
+                        id: PusherID(app: "app", pushKey: "key"),
+                        partition: 5,
+                        position: 2_048
+                    )
+                ])
+            ),
+            hex: "9301010440613a74" + "93a0fd0febe5b1bf4ae5108558eb282a" + "00050000000000000800"
+        ),
+        GoldenCommand(
             action: .backUpKeys(
                 BackUpKeys(
                     userID: alice,

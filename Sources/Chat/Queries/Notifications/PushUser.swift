@@ -12,7 +12,12 @@ package struct PushUser: Sendable {
     let preferences: AccountCache.NotificationPreferences
 
     /// Whether the user has only the server's push rules, which are cheap to evaluate.
-    package var hasDefaultRules: Bool { preferences.areDefaults }
+    var hasDefaultRules: Bool { preferences.areDefaults }
+
+    /// Returns whether evaluating the user's rules takes at most about 0.1 ms.
+    fileprivate func hasCheapRules(for event: PushEvent) -> Bool {
+        hasDefaultRules || preferences.rules.work(for: event) <= 32 << 10
+    }
 }
 
 /// A notification of one user about one event. It may be queued for days, so it contains no
@@ -34,6 +39,8 @@ package struct PushNotification: Sendable {
     /// Whether the event invites the user.
     package let isInvitation: Bool
     let thread: EventID?
+    /// Whether the holder knows that `ReadView.isUnread` would return true.
+    package var isKnownUnread = false
 
     init(_ event: RenderedEvent, _ outcome: PushOutcome, to userID: UserID, in rows: RoomRows) {
         self.userID = userID
@@ -52,6 +59,29 @@ package struct PushNotification: Sendable {
     }
 }
 
+/// The result of evaluating one event for several users.
+package struct PushEvaluation: Sendable {
+    /// The event's sender, who is considered to have read all earlier events.
+    package let sender: UserID
+    package var notifications: [PushNotification] = []
+    /// The users whose rules were not evaluated, because they are too expensive for this event.
+    package var deferred: [UserID] = []
+    /// Whether the event can change an unread count without causing a notification.
+    package let affectsCounts: Bool
+    /// Whether the room has had no member event since before the event. The membership that the
+    /// caller has last read from the room then also held at the event.
+    package var hasStableMembers = false
+}
+
+/// The state of an account and a session that permitted a push. It is valid until the change feed
+/// reports a lock, a revocation, a changed pusher or a replaced partition.
+package struct PushPermission: Sendable {
+    fileprivate let session: TokenOwner?
+    fileprivate let expiresAt: WallTime
+    /// The index of the key partition. The feed does not report a compromise of the server keys.
+    fileprivate let keysIndex: LogIndex
+}
+
 /// The event content and display names that a push notification can include.
 package struct PushDetails: Sendable {
     package let senderName: String?
@@ -68,11 +98,6 @@ extension ReadView {
             return nil
         }
         return PushUser(userID: userID, preferences: try preferences(of: userID))
-    }
-
-    /// Returns whether the account is locked. Notifications for a locked account stay queued.
-    package func isLocked(_ userID: UserID) throws -> Bool {
-        try account(userID)?.locks.isEmpty == false
     }
 
     /// Returns the rooms whose events may notify a user.
@@ -100,17 +125,17 @@ extension ReadView {
     /// Evaluates the push rules of several users for one event.
     ///
     /// - Parameter readers: The users who are in the room or whom the event invites.
-    /// - Returns: The notifications and the event's sender, who is considered to have read all
-    ///   earlier events.
-    package func notices(
-        of position: StreamPosition,
+    /// - Parameter defersExpensiveRules: Whether to skip the users whose rules take long.
+    package func evaluate(
+        _ position: StreamPosition,
         in roomID: RoomID,
-        to readers: [PushUser]
-    ) throws -> (sender: UserID, notices: [PushNotification])? {
+        for readers: [PushUser],
+        defersExpensiveRules: Bool = false
+    ) throws -> PushEvaluation? {
         guard let rows = try rows(of: roomID), let event = try rows.event(at: position) else {
             return nil
         }
-        return (event.sender, try notifications(of: event, in: rows, to: readers))
+        return try evaluate(event, in: rows, for: readers, defersExpensiveRules)
     }
 
     func notification(
@@ -118,27 +143,49 @@ extension ReadView {
         in rows: RoomRows,
         to reader: PushUser
     ) throws -> PushNotification? {
-        try notifications(of: event, in: rows, to: [reader]).first
+        try evaluate(event, in: rows, for: [reader], false).notifications.first
     }
 
-    private func notifications(
-        of event: RenderedEvent,
+    private func evaluate(
+        _ event: RenderedEvent,
         in rows: RoomRows,
-        to readers: [PushUser]
-    ) throws -> [PushNotification] {
+        for readers: [PushUser],
+        _ defersExpensiveRules: Bool
+    ) throws -> PushEvaluation {
+        var result = PushEvaluation(
+            sender: event.sender,
+            // Power levels apply to earlier mentions, and the state events of ignored users count.
+            affectsCounts: event.isState && event.type != "m.room.member"
+        )
         let readers = readers.filter {
             event.sender != $0.userID && !$0.preferences.ignored.contains(event.sender)
         }
         guard event.redactedBy == nil, !readers.isEmpty, let head = try rows.reader.head(rows.room),
             let parsed = service.caches.unread.events.parsed(event, in: rows)
-        else { return [] }
+        else { return result }
         let room = try service.caches.unread.room(rows, head).push
-        return try readers.compactMap { reader in
+        for reader in readers {
+            guard !defersExpensiveRules || reader.hasCheapRules(for: parsed) else {
+                result.deferred.append(reader.userID)
+                continue
+            }
             let outcome = try RoomRecipient(reader.userID, reader.preferences.rules, in: rows)
                 .evaluate(parsed, at: event.position, in: room)
-            return outcome.pushes
-                ? PushNotification(event, outcome, to: reader.userID, in: rows) : nil
+            guard outcome.pushes else { continue }
+            result.notifications.append(
+                PushNotification(event, outcome, to: reader.userID, in: rows)
+            )
         }
+        if !result.notifications.isEmpty,
+            let changes = service.feed.changeIndexes(
+                of: rows.roomID,
+                in: rows.reader.partition,
+                asOf: head.lastPosition.index
+            )
+        {
+            result.hasStableMembers = changes.lastRecipients < StreamPosition(event.position).index
+        }
+        return result
     }
 
     /// Returns the unread notifications that have not yet been sent to one of the user's pushers,
@@ -179,8 +226,8 @@ extension ReadView {
         for (roomID, row) in memberships where row.membership == Membership.invite.name {
             let floor = pushed[row.roomPartition] ?? .zero
             guard row.position > floor else { continue }
-            let result = try notices(of: row.position, in: roomID, to: [reader])
-            found += result?.notices.filter { $0.receivedAt >= time } ?? []
+            let result = try evaluate(row.position, in: roomID, for: [reader])
+            found += result?.notifications.filter { $0.receivedAt >= time } ?? []
         }
         return found.sorted { ($0.partition, $0.position) < ($1.partition, $1.position) }
     }
@@ -240,9 +287,10 @@ extension ReadView {
         return try service.caches.unread.readPositions(of: reader.userID, in: rows)
     }
 
-    /// Returns the number of a member's unread notifications in a room.
-    package func unreadCount(of reader: PushUser, in roomID: RoomID) throws -> Int {
-        try unread(of: reader, in: roomID)?.total.notifications ?? 0
+    /// Returns the number of a user's unread notifications in a room, or nil unless the user is
+    /// joined.
+    package func unreadCount(of reader: PushUser, in roomID: RoomID) throws -> Int? {
+        try unread(of: reader, in: roomID)?.total.notifications
     }
 
     /// Returns the number of the user's pending invitations, excluding those from ignored users.
@@ -326,20 +374,34 @@ extension ReadView {
         try reader(.keys).serverKeyGenerations().isCompromised(item: item)
     }
 
-    /// Returns whether a compromise of the server keys has ended a pusher.
-    package func hasEnded(pusher id: PusherID, of userID: UserID) throws -> Bool {
+    /// Returns nil if a pusher must not receive requests now: its account is locked, its session is
+    /// inactive, or a removal, a logout or a compromise of the server keys has ended it.
+    ///
+    /// - Parameter known: An earlier result that is still valid, which usually saves all reads.
+    package func permission(
+        toPush id: PusherID,
+        of userID: UserID,
+        reusing known: PushPermission?,
+        isInactive: (TokenOwner) -> Bool
+    ) throws -> PushPermission? {
+        let keysIndex = applied(.keys)
+        // The feed does not report the use of a session, so an inactive one is read again.
+        if let known, known.keysIndex == keysIndex, now() < known.expiresAt,
+            known.session.map(isInactive) != true
+        {
+            return known
+        }
         let rows = home(of: userID)
-        guard let pusher = try rows[rows.keys.pusher(userID, id)] else { return false }
-        return try predatesCompromise(pusher.sealed)
-    }
-
-    /// Returns the session of the device that set a pusher, or nil if it has none.
-    package func session(ofPusher id: PusherID, of userID: UserID) throws -> TokenOwner? {
-        let rows = home(of: userID)
-        guard let pusher = try rows[rows.keys.pusher(userID, id)],
+        guard let account = try rows.account(userID),
+            AccountView(userID, account, self).locks.isEmpty,
+            let pusher = try rows[rows.keys.pusher(userID, id)],
             let device = try rows.device(userID, pusher.deviceID)
         else { return nil }
-        return try owner(of: device.tokenMAC, in: service.partition(of: userID))
+        let session = try owner(of: device.tokenMAC, in: rows.partition)
+        guard session.map(isInactive) != true, try !predatesCompromise(pusher.sealed) else {
+            return nil
+        }
+        return PushPermission(session: session, expiresAt: account.expiresAt, keysIndex: keysIndex)
     }
 
     /// Returns all users who have a pusher with this ID.

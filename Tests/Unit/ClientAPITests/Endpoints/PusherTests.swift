@@ -187,13 +187,16 @@ struct PusherTests {
         }
     }
 
-    @Test("A new push sender resumes after the last push that the gateway acknowledged")
-    func successor() async throws {
+    @Test(
+        "A new push sender resumes after the last push that the gateway acknowledged",
+        arguments: [FeatureLevel.lowest, .latest]
+    )
+    func successor(level: FeatureLevel) async throws {
         try await run { fixture in
-            let first = fixture.server.pushing()
+            let first = fixture.server.pushing(featureLevel: level)
             let one = try await fixture.bob.say("one", in: fixture.room, transaction: "1")
             #expect(await fixture.pushGateway.next()["event_id"]?.string == one)
-            // The next push is sent only after the response to the previous one is recorded.
+            // The next push is sent only after the response to the previous one is handled.
             let two = try await fixture.bob.say("two", in: fixture.room, transaction: "2")
             #expect(await fixture.pushGateway.next()["event_id"]?.string == two)
             let three = try await fixture.bob.say("three", in: fixture.room, transaction: "3")
@@ -203,7 +206,7 @@ struct PusherTests {
             let second = fixture.server.pushing()
             defer { second.stop() }
             var notification = await fixture.pushGateway.next()["event_id"]?.string
-            // Only the last push may be repeated, because its progress may not have been committed.
+            // Only the last push may be repeated, because its response may have arrived after the stop.
             if notification == three {
                 notification = await fixture.pushGateway.next()["event_id"]?.string
             }
@@ -295,6 +298,37 @@ struct PusherTests {
             let second = await iterator.next()
             #expect(second == "pusher removed")
             #expect(try await alice.get("/pushers")["pushers"] == [])
+        }
+    }
+
+    @Test("A queued notification is not sent after a logout or the removal of its pusher")
+    func endedWhileQueued() async throws {
+        try await run { fixture in
+            let pushing = fixture.server.pushing()
+            defer { pushing.stop() }
+            let (alice, bob, witness) = (fixture.alice, fixture.bob, fixture.pushGateway)
+            for change in ["logout", "removal"] {
+                let (phone, gateway) = (try await alice.secondDevice(), try await PushGateway())
+                try await phone.post("/pushers/set", gateway.pusher(key: change))
+                gateway.holdNextResponse()
+                let before = pushing.requests
+                for number in 0..<2 {
+                    try await bob.say("x", in: fixture.room, transaction: "\(change)\(number)")
+                    _ = await witness.next()
+                }
+                _ = await gateway.next()
+                if change == "logout" {
+                    try await phone.post("/logout", "{}")
+                } else {
+                    let removal = #"{"kind":null,"app_id":"app","pushkey":"removal"}"#
+                    try await phone.post("/pushers/set", removal)
+                }
+                gateway.releaseResponse(HTTPResponse(json: Array("{}".utf8)))
+                try await bob.say("x", in: fixture.room, transaction: change)
+                _ = await witness.next()
+                #expect(pushing.requests - before == 4, "three for the witness, and the held one")
+                await gateway.stop()
+            }
         }
     }
 

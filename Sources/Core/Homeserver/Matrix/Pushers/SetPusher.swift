@@ -74,3 +74,22 @@ extension RecordPushProgress {
         return .append([.eventsPushed(pushed)], .done)
     }
 }
+
+extension RecordPushBatch {
+    package static let countMax = 1_000
+    /// The command is safe to repeat.
+    package static var storesResult: Bool { false }
+
+    /// The command reads no rows. Applying a fact skips a removed pusher, and a delayed command that
+    /// moves a position back can only repeat notifications.
+    package var scopes: [ByteString] { [] }
+    package var isAllowedOnLowDisk: Bool { true }
+
+    package func decide(
+        in decider: inout Decider,
+        _ context: DecisionContext
+    ) throws -> Decision {
+        pushed.isEmpty
+            ? .repeated(.done, after: .zero) : .append(pushed.map { .eventsPushed($0) }, .done)
+    }
+}
