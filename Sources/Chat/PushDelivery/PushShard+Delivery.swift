@@ -149,8 +149,8 @@ extension PushShard {
         }
         if isCurrent { sessions[user]?.pushers[id]?.finish(notification, badge: badge) }
         // The delivery is recorded even if another node is now the leader, because that node waits
-        // for it.
-        if let notification {
+        // for it. A replaced pusher must not advance the positions of its successor.
+        if let notification, isCurrent || sessions[user] == nil {
             context.progress.withLock { $0.record(notification, to: id, in: partition) }
         }
         release(user, id, serial)

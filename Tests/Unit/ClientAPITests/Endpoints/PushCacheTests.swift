@@ -147,9 +147,11 @@ struct PushCacheTests {
                 gateway.releaseResponse(HTTPResponse(json: Array("{}".utf8)))
                 while !expected.isEmpty {
                     let push = await gateway.next()
-                    let wasExpected = expected.remove(push["event_id"]?.string ?? "") != nil
-                    try #require(wasExpected, "round \(round)")
                     #expect(push["counts"]?["unread"] == badge, "round \(round)")
+                    // A lower count can precede the notifications of a throttled user's backlog.
+                    guard let event = push["event_id"]?.string else { continue }
+                    let wasExpected = expected.remove(event) != nil
+                    try #require(wasExpected, "round \(round)")
                 }
             }
         }
