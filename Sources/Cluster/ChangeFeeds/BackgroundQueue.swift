@@ -1,3 +1,5 @@
+import MatrixModel
+
 /// A queue of the background changes whose subscribers have not been woken yet, with one FIFO list
 /// for each class. It measures time in ticks, so it needs no clock.
 struct BackgroundQueue: Sendable {
@@ -9,6 +11,7 @@ struct BackgroundQueue: Sendable {
 
     private struct Entry {
         let serial: UInt64
+        let openRoom: RoomID?
         /// The value of `elapsed` when the change was queued.
         let elapsedBefore: UInt64
         /// The subscriptions that remain to be woken. It is never empty.
@@ -53,10 +56,21 @@ struct BackgroundQueue: Sendable {
         10 * policy.budgetMax * kind.reservedPercent
     }
 
-    mutating func append(_ kind: BackgroundClass, serial: UInt64, subscribers: [Int]) {
+    /// - Parameter openRoom: The room that a request must have open to be woken, if there is one.
+    mutating func append(
+        _ kind: BackgroundClass,
+        serial: UInt64,
+        subscribers: [Int],
+        openRoom: RoomID? = nil
+    ) {
         let index = kind.rawValue
         guard !subscribers.isEmpty, lists[index].count < Self.changesMax else { return }
-        let entry = Entry(serial: serial, elapsedBefore: elapsed, subscribers: subscribers[...])
+        let entry = Entry(
+            serial: serial,
+            openRoom: openRoom,
+            elapsedBefore: elapsed,
+            subscribers: subscribers[...]
+        )
         count += 1
         lists[index].append(entry)
     }
@@ -71,10 +85,12 @@ struct BackgroundQueue: Sendable {
     }
 
     /// Removes the next subscriber of the oldest change in a class, which must not be empty.
-    mutating func removeFirst(of kind: BackgroundClass) -> (subscription: Int, serial: UInt64) {
+    mutating func removeFirst(
+        of kind: BackgroundClass
+    ) -> (subscription: Int, serial: UInt64, openRoom: RoomID?) {
         let index = kind.rawValue
         let first = lists[index].startIndex
-        let serial = lists[index][first].serial
+        let (serial, openRoom) = (lists[index][first].serial, lists[index][first].openRoom)
         let subscription = lists[index][first].subscribers.removeFirst()
         if lists[index][first].subscribers.isEmpty {
             lists[index].removeFirst()
@@ -82,7 +98,7 @@ struct BackgroundQueue: Sendable {
             // A slice retains removed elements until it is reallocated.
             if lists[index].isEmpty { lists[index] = [] }
         }
-        return (subscription, serial)
+        return (subscription, serial, openRoom)
     }
 
     /// Deducts wake-ups from the budget, including those that reached their maximum delay.

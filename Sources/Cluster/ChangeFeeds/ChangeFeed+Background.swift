@@ -1,4 +1,5 @@
 package import MatrixModel
+package import Primitives
 
 /// The reason for which the change feed wakes a waiter.
 package enum FeedWakeCause: Sendable {
@@ -24,9 +25,9 @@ extension ChangeFeed {
     }
 
     /// The number of wake-ups after which a job yields its thread.
-    private static let wakesPerJob = 16
+    static let wakesPerJob = 16
     /// The number of subscriptions that a job examines under the lock.
-    private static let subscriptionsPerJob = 512
+    static let subscriptionsPerJob = 512
 
     /// Starts to wake waiters for background changes. The closures are called outside the lock.
     ///
@@ -61,7 +62,25 @@ extension ChangeFeed {
         }
     }
 
-    /// Wakes a waiter whose time is up, if it has background changes or a removal to receive.
+    /// Records the number of a room's members as of a log index. Without it, the feed counts only the
+    /// members who use this node, and treats some large rooms as small.
+    package func recordMembers(
+        _ count: Int,
+        of roomID: RoomID,
+        in partition: PartitionID,
+        asOf index: LogIndex
+    ) {
+        state.withLock { state in
+            let offset = partition.feedIndex
+            guard offset < state.floors.count, let floor = state.floors[offset],
+                let slot = state.slotsByRoom[roomID],
+                index >= max(floor, state.slots[slot].lastRecipients)
+            else { return }
+            state.slots[slot].members = count
+        }
+    }
+
+    /// Wakes a waiter whose time is up, if it has queued changes or a removal to receive.
     ///
     /// - Returns: False if the waiter is still registered, because nothing has changed for it.
     package func wakeIfChanged(_ waiter: FeedWaiter) -> Bool {
@@ -81,6 +100,8 @@ extension ChangeFeed {
         var wakes: [Wake]
         var timerDriver: BackgroundDriver?
         var jobDriver: BackgroundDriver?
+        /// The number of jobs to start for the pending bursts.
+        var burstJobs = 0
     }
 
     /// Changes the state under the lock, and then performs the effects.
@@ -96,6 +117,7 @@ extension ChangeFeed {
 
     func perform(_ effects: Effects) {
         if !effects.wakes.isEmpty { dispatch(effects.wakes) }
+        for _ in 0..<effects.burstJobs { dispatch([{ [weak self] in self?.wakeBurstSlice() }]) }
         effects.jobDriver?.execute { [weak self] in self?.wakeDueWaiters() }
         guard let driver = effects.timerDriver else { return }
         driver.schedule(BackgroundQueue.tickMilliseconds) { [weak self] in
@@ -116,9 +138,13 @@ extension ChangeFeed {
             for _ in 0..<Self.subscriptionsPerJob {
                 let before = wakes.count
                 guard before < Self.wakesPerJob, let kind = state.background.dueClass else { break }
-                let (id, serial) = state.background.removeFirst(of: kind)
-                let scope: FeedScope = kind == .presence ? .all : .rooms
-                state.wake(id, for: serial, in: scope, .background, &wakes)
+                let (id, serial, openRoom) = state.background.removeFirst(of: kind)
+                if let openRoom {
+                    state.wake(id, for: serial, ifOpen: openRoom, &wakes)
+                } else {
+                    let scope: FeedScope = kind == .presence ? .all : .rooms
+                    state.wake(id, for: serial, in: scope, .background, &wakes)
+                }
                 if kind != .conversation { state.background.charge(wakes: wakes.count - before) }
             }
             return wakes
@@ -133,19 +159,44 @@ extension ChangeFeed.State {
         serial += 1
         slots[slot].backgroundSerial = serial
         let subscribers = slots[slot].subscribers
-        let kind = background.policy.classify(change, subscribers: subscribers.count)
-        background.append(kind, serial: serial, subscribers: subscribers)
+        let members = max(slots[slot].members, subscribers.count)
+        let kind = background.policy.classify(change, members: members)
+        let openRoom = kind.isForSmallRoom ? nil : slots[slot].roomID
+        background.append(kind, serial: serial, subscribers: subscribers, openRoom: openRoom)
+    }
+
+    /// Wakes the subscription's waiters that have a large room open and have not seen its change.
+    fileprivate mutating func wake(
+        _ id: Int,
+        for change: UInt64,
+        ifOpen roomID: RoomID,
+        _ woken: inout [ChangeFeed.Wake]
+    ) {
+        guard let due = subscriptions[id]?.largeRoomSerial else { return }
+        subscriptions[id]!.largeRoomSerial = max(due, change)
+        wakeWaiters(of: id, .background, &woken) {
+            $0.seen < change && $0.openRooms.contains(roomID)
+        }
+    }
+
+    /// Returns whether a change in one of the open rooms may have left the queue after `serial`.
+    func hasDueChange(in openRooms: Set<RoomID>, of id: Int, after serial: UInt64) -> Bool {
+        subscriptions[id]!.largeRoomSerial > serial
+            && openRooms.contains {
+                slotsByRoom[$0].map { slots[$0].backgroundSerial } ?? 0 > serial
+            }
     }
 
     func hasBackgroundChange(for waiter: ChangeFeed.Waiter, of id: Int) -> Bool {
         waiter.isWoken(by: subscriptions[id]!.presenceSerial, in: .all)
             || waiter.isWoken(by: subscriptions[id]!.removalSerial, in: .rooms)
+            || bursts.contains { waiter.isWoken(by: $0.serial, in: $0.scope) }
             || subscriptions[id]!.rooms.contains {
                 waiter.isWoken(by: slots[$0].backgroundSerial, in: .rooms)
             }
     }
 
-    /// Returns the effects of a change. At most one timer and one job are outstanding.
+    /// Returns the effects of a change. The background queue has at most one timer and one job.
     mutating func effects(waking wakes: [ChangeFeed.Wake]) -> ChangeFeed.Effects {
         var effects = ChangeFeed.Effects(wakes: wakes)
         if driver?.hasTimer == false, background.needsTick {
@@ -155,6 +206,10 @@ extension ChangeFeed.State {
         if driver?.hasJob == false, background.dueClass != nil {
             driver?.hasJob = true
             effects.jobDriver = driver
+        }
+        if !bursts.isEmpty {
+            effects.burstJobs = burstPolicy.jobsMax - burstJobs
+            burstJobs = burstPolicy.jobsMax
         }
         return effects
     }

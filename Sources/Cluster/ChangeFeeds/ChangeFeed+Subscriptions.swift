@@ -81,6 +81,8 @@ extension ChangeFeed {
         /// The serial number of the last change that ends a wait: an urgent change, or a background
         /// change that has left the queue.
         var dueSerials = ScopeSerials()
+        /// The serial number of the last background change of a large room that has left the queue.
+        var largeRoomSerial: UInt64 = 0
         var presenceSerial: UInt64 = 0
         /// The serial number of the user's last removal from a room. The removal ends a wait only
         /// at its timeout, or when the account's partition has recorded it.
@@ -96,6 +98,7 @@ extension ChangeFeed {
         /// The serial number of the last change that the request has read.
         let seen: UInt64
         let scope: FeedScope
+        let openRooms: Set<RoomID>
         let wake: @Sendable (FeedWakeCause) -> Void
 
         func isWoken(by change: UInt64, in scope: FeedScope) -> Bool {
@@ -144,24 +147,33 @@ extension ChangeFeed {
     /// Registers a wait for the next change that affects the user. `wake` is called at most once,
     /// through the feed's dispatcher or in a background job.
     ///
+    /// - Parameter openRooms: The rooms whose typing and receipts end the wait even if they are large.
     /// - Returns: Nil if a change after `serial` is due or the subscription has expired. The caller
-    ///   must then read again. A background change that is still queued does not prevent the wait.
+    ///   must then read again. A change that is still queued does not prevent the wait.
     package func wait(
         _ subscription: FeedSubscription,
         after serial: UInt64,
         scope: FeedScope = .all,
+        openRooms: Set<RoomID> = [],
         now: WallTime,
         _ wake: @escaping @Sendable (FeedWakeCause) -> Void
     ) -> FeedWaiter? {
         state.withLock { state in
             guard state.isAlive(subscription),
-                state.subscriptions[subscription.id]!.dueSerials[scope] <= serial
+                state.subscriptions[subscription.id]!.dueSerials[scope] <= serial,
+                !state.hasDueChange(in: openRooms, of: subscription.id, after: serial)
             else { return nil }
             state.waiterSerial += 1
             state.waiterCount += 1
             state.subscriptions[subscription.id]!.lastUsed = now
             state.subscriptions[subscription.id]!.waiters.append(
-                Waiter(serial: state.waiterSerial, seen: serial, scope: scope, wake: wake)
+                Waiter(
+                    serial: state.waiterSerial,
+                    seen: serial,
+                    scope: scope,
+                    openRooms: openRooms,
+                    wake: wake
+                )
             )
             return FeedWaiter(subscription: subscription, serial: state.waiterSerial)
         }
@@ -205,6 +217,18 @@ extension ChangeFeed.State {
     mutating func removeWaiter(at offset: Int, of id: Int) -> ChangeFeed.Waiter {
         waiterCount -= 1
         return subscriptions[id]!.waiters.remove(at: offset)
+    }
+
+    mutating func wakeWaiters(
+        of id: Int,
+        _ cause: FeedWakeCause,
+        _ woken: inout [ChangeFeed.Wake],
+        where isWoken: (ChangeFeed.Waiter) -> Bool
+    ) {
+        while let offset = subscriptions[id]!.waiters.firstIndex(where: isWoken) {
+            let wake = removeWaiter(at: offset, of: id).wake
+            woken.append { wake(cause) }
+        }
     }
 
     mutating func subscription(

@@ -17,7 +17,8 @@ import Synchronization
 /// A user's rooms are indexed once, when the subscription is created, so registering a long poll
 /// takes constant time.
 ///
-/// The feed is thread-safe. The wake-ups of one publish are dispatched together, outside the lock.
+/// The feed is thread-safe. The wake-ups of one publish are dispatched together, outside the lock,
+/// except for those of a burst (see `BurstPolicy`).
 package final class ChangeFeed: Sendable {
     package typealias Wake = @Sendable () -> Void
 
@@ -34,14 +35,15 @@ package final class ChangeFeed: Sendable {
     let typingObservers = Mutex<[@Sendable (RoomID) -> Void]>([])
     let dispatch: @Sendable ([Wake]) -> Void
 
-    /// - Parameter dispatch: Receives the urgent wake-ups of one publish, on the publishing thread.
-    ///   It must not block.
+    /// - Parameter dispatch: Receives the urgent wake-ups of one publish, or a job that continues a
+    ///   burst. It runs on any thread and must not block.
     package init(
         background: BackgroundPolicy = BackgroundPolicy(),
+        bursts: BurstPolicy = BurstPolicy(),
         dispatch: @escaping @Sendable ([Wake]) -> Void
     ) {
         self.dispatch = dispatch
-        state = UnfairMutex(State(background: BackgroundQueue(background)))
+        state = UnfairMutex(State(background: BackgroundQueue(background), burstPolicy: bursts))
     }
 
     /// Registers an observer for the changes that must invalidate caches immediately.
@@ -208,6 +210,7 @@ package final class ChangeFeed: Sendable {
                 subscriptions: $0.subscriptionIDs.count,
                 waiters: $0.waiterCount,
                 backgroundChanges: $0.background.count,
+                bursts: $0.bursts.count,
                 positionCount: $0.positions.count
             )
         }
@@ -221,6 +224,8 @@ package struct FeedStatistics: Sendable, Equatable {
     package let waiters: Int
     /// The number of background changes that have not woken all their subscribers yet.
     package let backgroundChanges: Int
+    /// The number of bursts that have not woken all their subscribers yet.
+    package let bursts: Int
     /// The length of the position array, with one element per partition, that each `listen` call
     /// copies.
     package let positionCount: Int
@@ -291,6 +296,8 @@ extension ChangeFeed {
         var typists: UInt64 = 0
         /// The subscriptions to wake, in no particular order.
         var subscribers: [Int] = []
+        /// The number of members on all nodes, or zero if it is unknown.
+        var members = 0
     }
 
     struct State: Sendable {
@@ -317,6 +324,11 @@ extension ChangeFeed {
         var serial: UInt64 = 0
         var background: BackgroundQueue
         var driver: BackgroundDriver?
+        let burstPolicy: BurstPolicy
+        /// The pending bursts, in the order of their next turns.
+        var bursts: [Burst] = []
+        /// The number of jobs for bursts that are queued or running.
+        var burstJobs = 0
         /// The number of rooms that remained after the last eviction.
         var roomsKept = 0
         /// The waits for log positions, by serial number.
@@ -394,6 +406,7 @@ extension ChangeFeed {
             case .recipients(let roomID, let index):
                 let slot = slot(roomID)
                 slots[slot].lastRecipients = max(slots[slot].lastRecipients, index)
+                slots[slot].members = 0
                 notify(slot, in: .account, &woken)
             case .receipts(let roomID, let index, let readers):
                 let slot = slot(roomID)
@@ -410,6 +423,10 @@ extension ChangeFeed {
                 if membership == "join" {
                     follow(id, slot(roomID))
                 } else {
+                    // The next round of a burst will not include the user.
+                    if bursts.contains(where: { $0.roomID == roomID }) {
+                        notify(subscription: id, &woken)
+                    }
                     unfollow(id, roomID)
                 }
             case .user(let userID, let part):
@@ -443,6 +460,7 @@ extension ChangeFeed {
         ) {
             setPublished(partition, applied)
             floors[partition.feedIndex] = positions[partition.feedIndex]
+            for slot in slots.indices { slots[slot].members = 0 }
             for id in subscriptions.indices {
                 notify(subscription: id, &woken)
                 // The user's rooms and account may have changed, and a new subscription reads both.
@@ -451,6 +469,9 @@ extension ChangeFeed {
         }
 
         mutating func notify(_ slot: Int, in scope: FeedScope, _ woken: inout [Wake]) {
+            guard slots[slot].subscribers.count <= burstPolicy.subscribersMax else {
+                return startBurst(in: slot, scope)
+            }
             for id in slots[slot].subscribers { notify(subscription: id, in: scope, &woken) }
         }
 
@@ -483,15 +504,7 @@ extension ChangeFeed {
         ) {
             guard let due = subscriptions[id]?.dueSerials[scope], due < change else { return }
             subscriptions[id]!.dueSerials.record(change, in: scope)
-            var offset = 0
-            while offset < subscriptions[id]!.waiters.count {
-                if subscriptions[id]!.waiters[offset].isWoken(by: change, in: scope) {
-                    let wake = removeWaiter(at: offset, of: id).wake
-                    woken.append { wake(cause) }
-                } else {
-                    offset += 1
-                }
-            }
+            wakeWaiters(of: id, cause, &woken) { $0.isWoken(by: change, in: scope) }
         }
 
         /// Evicts rooms that have no subscribers and no typing users once there are more than

@@ -277,8 +277,9 @@ final class Service: Sendable {
             threads: Self.requestThreads,
             batchScope: HTTPServer.batchingResponses
         )
-        let background = BackgroundPolicy(wakesPerSecond: 50 * ProcessResources.cores)
-        let feed = ChangeFeed(background: background) { batch in pool.submit(all: batch) }
+        let background = BackgroundPolicy(wakesPerSecond: 20 * ProcessResources.cores)
+        let bursts = BurstPolicy(jobsMax: Self.requestThreads / 2)
+        let feed = ChangeFeed(background: background, bursts: bursts) { pool.submit(all: $0) }
         let (view, keyRings, monitorJobs, alertJobs) = try startCluster(files, disk, feed)
         let node = view.node
         let (replicator, fileRestorer) = try makeReplicator(view, disk)

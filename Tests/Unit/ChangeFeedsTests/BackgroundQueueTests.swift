@@ -44,9 +44,16 @@ private final class Fixture: Sendable {
     func wait(
         _ listening: FeedListenResult,
         in room: RoomID = room,
-        scope: FeedScope = .all
+        scope: FeedScope = .all,
+        isOpen: Bool = true
     ) -> FeedWaiter? {
-        feed.wait(listening.subscription, after: listening.serial, scope: scope, now: 0) {
+        feed.wait(
+            listening.subscription,
+            after: listening.serial,
+            scope: scope,
+            openRooms: isOpen ? [room] : [],
+            now: 0
+        ) {
             [unowned self] cause in
             wakes.withLock { $0.append((room, cause)) }
         }
@@ -98,13 +105,13 @@ struct BackgroundQueueTests {
     }
 
     private static let delays: [(Action, Int, Int, Int)] = [
-        (.typingStart, 20, 0, 0), (.typingStart, 21, 0, 2_000), (.typingStart, 101, 0, 4_000),
+        (.typingStart, 20, 0, 0), (.typingStart, 21, 0, 2_000),
         (.typingEnd, 20, 300, 300), (.typingEnd, 21, 2_000, 2_000),
-        (.receipt, 2, 0, 0), (.receipt, 20, 0, 10_000), (.receipt, 21, 2_000, 30_000),
+        (.receipt, 2, 0, 0), (.receipt, 20, 1_200, 1_200), (.receipt, 21, 2_000, 10_000),
         (.presence, 1, 0, 30_000),
     ]
 
-    @Test("A change wakes its room after the documented delay", arguments: delays)
+    @Test("A change wakes an open room after the documented delay", arguments: delays)
     func delay(action: Action, members: Int, idle: Int, busy: Int) {
         for (fixture, delay) in [(Fixture(), idle), (Fixture(wakesPerSecond: 0), busy)] {
             if action == .typingEnd { fixture.perform(.typingStart) }
@@ -200,19 +207,70 @@ struct BackgroundQueueTests {
         #expect(fixture.causes == [.urgent])
     }
 
-    @Test("A large room is paced by the budget, and leaves a reserve for small rooms")
+    @Test("A large room is paced by the budget, but a small room is not")
     func budget() {
         let fixture = Fixture(wakesPerSecond: 10)
         fixture.wait(members: 200)
         fixture.wait(members: 5, in: small)
         fixture.perform(.receipt)
         fixture.advance(milliseconds: 2_000)
-        #expect(fixture.causes.count == 50)
+        #expect(fixture.causes.count == 100)
         fixture.advance(milliseconds: 1_000)
-        #expect(fixture.causes.count == 60)
+        #expect(fixture.causes.count == 110)
         fixture.perform(.receipt, in: small)
-        fixture.advance(milliseconds: 0)
+        fixture.advance(milliseconds: 1_200)
         #expect(fixture.rooms.count { $0 == small } == 5)
+    }
+
+    @Test("An overloaded node does not postpone the receipts of a small room")
+    func overloadedReceipts() {
+        let fixture = Fixture(wakesPerSecond: 0)
+        fixture.hasQueuedRequests.withLock { $0 = true }
+        fixture.wait(members: 20)
+        fixture.perform(.receipt)
+        fixture.advance(milliseconds: 1_200)
+        #expect(fixture.feed.isOverloaded && fixture.causes.count == 20)
+    }
+
+    @Test(
+        "A large room's change ends only the waits that have the room open",
+        arguments: [Action.receipt, .typingStart]
+    )
+    func closedRoom(action: Action) throws {
+        let fixture = Fixture()
+        let before = fixture.listen()
+        fixture.feed.recordMembers(21, of: room, in: PartitionID(1), asOf: .zero)
+        let closed = try #require(fixture.wait(before, isOpen: false))
+        #expect(fixture.wait(before) != nil)
+        fixture.perform(action)
+        fixture.advance(milliseconds: 60_000)
+        #expect(fixture.causes == [.background])
+        #expect(fixture.wait(before) == nil && fixture.wait(before, isOpen: false) != nil)
+        #expect(fixture.feed.wakeIfChanged(closed))
+    }
+
+    @Test(
+        "A number of members from before a member event or a snapshot does not count",
+        arguments: [false, true]
+    )
+    func obsoleteMembers(isReplaced: Bool) {
+        let (fixture, partition) = (Fixture(), PartitionID(1))
+        _ = fixture.listen()
+        fixture.feed.recordMembers(21, of: room, in: partition, asOf: .zero)
+        if isReplaced {
+            fixture.feed.publish(
+                [.partitionReplaced(partition)],
+                partition: partition,
+                applied: LogIndex(5)
+            )
+        } else {
+            fixture.perform(.join)
+        }
+        fixture.feed.recordMembers(21, of: room, in: partition, asOf: .zero)
+        #expect(fixture.wait(fixture.listen(), isOpen: false) != nil)
+        fixture.perform(.typingStart)
+        fixture.advance(milliseconds: 0)
+        #expect(fixture.causes == [.background])
     }
 
     @Test("A request that missed a change waits while the change is queued, but not afterwards")

@@ -45,6 +45,13 @@ final class RoomTailCache: Sendable {
             if let previous, previous.head.lastChange > head.lastChange { return nil }
             let rows = RoomRows(roomID, room, reader, view.service.renderer)
             let tail = try RoomTail(rows, head, since: since, reusing: previous, in: view)
+            let members = Int(head.counts.joined)
+            view.service.feed.recordMembers(
+                members,
+                of: roomID,
+                in: reader.partition,
+                asOf: tail.index
+            )
             shards.withLock(of: roomID) {
                 if $0.epoch == epoch { $0.tails.keep(tail, roomID, cost: tail.cost) }
             }

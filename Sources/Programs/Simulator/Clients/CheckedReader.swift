@@ -15,11 +15,15 @@ final class CheckedReader: Sendable {
             {"room":{"state":{"lazy_load_members":true},\
             "timeline":{"unread_thread_notifications":true}}}
             """
-        private static let elementX = """
-            {"lists":{"all":{"ranges":[[0,9]],"timeline_limit":3,"required_state":[\
-            ["m.room.name",""],["m.room.member","$LAZY"],["m.room.member","$ME"]]}},\
-            "extensions":{"receipts":{"enabled":true},"typing":{"enabled":true}}}
-            """
+        private static func elementX(opening room: RoomID?) -> String {
+            let subscription = room.map { #""\#($0)":{"timeline_limit":5}"# }
+            return """
+                {"lists":{"all":{"ranges":[[0,9]],"timeline_limit":3,"required_state":[\
+                ["m.room.name",""],["m.room.member","$LAZY"],["m.room.member","$ME"]]}},\
+                "room_subscriptions":{\(subscription ?? "")},\
+                "extensions":{"receipts":{"enabled":true},"typing":{"enabled":true}}}
+                """
+        }
 
         /// Returns the styles of one run. They are few, so that readers share cached sections.
         static func draw(_ random: inout RandomStreams) -> [Style] {
@@ -31,7 +35,7 @@ final class CheckedReader: Sendable {
             return [
                 .classic(filter: elementWeb, random.one(of: [.before, .after])),
                 .classic(filter: random.one(of: filters), random.one(of: [.before, .after])),
-                .sliding(body: elementX),
+                .sliding(body: elementX(opening: random.one(of: [nil] + Conversation.rooms))),
             ]
         }
     }

@@ -39,6 +39,7 @@ final class SimulatedNode {
     private let slots: PartitionSlots
     private let appendBytes: Int?
     fileprivate let background: BackgroundPolicy
+    fileprivate let bursts: BurstPolicy
     /// A counter that increases with each start and crash. Events for an earlier value are ignored.
     private(set) var processEpoch: UInt64 = 0
     private(set) var process: NodeProcess?
@@ -85,6 +86,7 @@ final class SimulatedNode {
         self.id = id
         self.appendBytes = appendBytes
         background = syncs?.background ?? BackgroundPolicy()
+        bursts = syncs?.bursts ?? BurstPolicy()
         self.slots = slots
         self.clock = clock
         disk = NodeDisk(slots, observer)
@@ -254,7 +256,7 @@ final class NodeProcess {
         let output = Shared(NodeOutput())
         self.output = output
         let secrets = Shared(secrets)
-        let feed = ChangeFeed(background: machine.background) { jobs in
+        let feed = ChangeFeed(background: machine.background, bursts: machine.bursts) { jobs in
             output.change { $0.jobs += jobs }
         }
         self.feed = feed

@@ -81,7 +81,9 @@ final class SimulatedReadPath: Sendable {
     }
 
     /// Whether every poll waits for the change feed, and not for a thread or a read barrier.
-    var areAllPollsWaiting: Bool { feed.statistics.waiters == syncs.count }
+    var areAllPollsWaiting: Bool {
+        feed.statistics.waiters == syncs.count && feed.statistics.bursts == 0
+    }
 
     /// Starts a long poll, and calls `check` at the instant of the response.
     func sync(
