@@ -25,10 +25,16 @@ package final class SyncCounters: Sendable {
     private let timeout = Atomic(0)
     private let cache = Atomic(0)
     private let rows = Atomic(0)
+    private let selections = Atomic(0)
 
     func countResponse(_ cause: Cause) { _ = add(1, to: cause) }
 
     func countSection(_ source: Source) { _ = add(1, to: source) }
+
+    func countSelection() { selections.wrappingAdd(1, ordering: .relaxed) }
+
+    /// The number of sliding sync passes that have matched all rooms of their user against the lists.
+    package var fullSelections: Int { selections.load(ordering: .relaxed) }
 
     /// Returns the number of successful responses with this cause since the start.
     package func responses(_ cause: Cause) -> Int { add(0, to: cause) }

@@ -108,6 +108,19 @@ package struct RoomMemberships: Sendable {
         newest = partitions.lazy.map(\.newest).max() ?? .zero
     }
 
+    /// Returns the index of a room in `all`, by a binary search among the rooms of its partition.
+    package func index(of roomID: RoomID, in partition: PartitionID) -> Int? {
+        guard let rooms = partitionIndex(in: partition).map({ partitions[$0].rooms }) else {
+            return nil
+        }
+        var (low, high) = (rooms.lowerBound, rooms.upperBound)
+        while low < high {
+            let middle = (low + high) / 2
+            if roomIDs[middle] < roomID { low = middle + 1 } else { high = middle }
+        }
+        return low < rooms.upperBound && roomIDs[low] == roomID ? low : nil
+    }
+
     /// Returns the index of `partition` in `partitions`.
     package func partitionIndex(in partition: PartitionID) -> Int? {
         var (low, high) = (0, partitions.count)

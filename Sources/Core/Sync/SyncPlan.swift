@@ -132,7 +132,11 @@ package struct SyncPlanner: Sendable {
             let isHeld = held.contains(partitionRooms.partition)
             // The client's position in this partition, if an incremental sync can start from it.
             let settled = fullState || isHeld ? nil : known.flatMap { $0 <= applied ? $0 : nil }
-            let isQuiet = settled == applied
+            let isQuiet =
+                settled.map { index in
+                    index == applied
+                        || partitionRooms.rooms.allSatisfy { activity($0, index) == .quiet }
+                } ?? false
             var hasRooms =
                 partitionRooms.isJoined(until: until) && partitionRooms.entered <= sentUntil
             // Skip the loop in the common case that the client knows all rooms and nothing has

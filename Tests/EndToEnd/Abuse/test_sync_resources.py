@@ -58,21 +58,21 @@ def test_sync_that_resumes_with_an_expensive_filter_leaves_the_event_loop(contex
     definition = {"room": {"timeline": {"types": patterns[:50], "not_types": patterns[50:]}}}
     filter_id = anna.post(f"/_matrix/client/v3/user/{anna.user}/filter", definition)["filter_id"]
 
-    def sync(since):
-        return anna.get(f"/_matrix/client/v3/sync?filter={filter_id}&timeout=1&since={since}")["next_batch"]
+    def sync(device, since):
+        return device.get(f"/_matrix/client/v3/sync?filter={filter_id}&timeout=1&since={since}")["next_batch"]
 
-    since = anna.sync()["next_batch"]
-    # Only a response with updates leaves a position from which a later sync can resume.
-    anna.set_account_data("org.example", {})
-    since = sync(since)
+    # A sync can resume only from the last response to its device.
+    devices = [Client.login(node.port, "anna") for _ in range(10)]
+    first = anna.sync()["next_batch"]
+    tokens = [sync(device, first) for device in devices]
     for room in rooms:
         for number in range(60):
             other_device.put(other_device.room_path(room, f"send/{'a' * 255}/{number}"), {})
     # This sync fills the cache of the rooms' newest events.
-    other_device.sync(since=since)
+    other_device.sync(since=first)
     with _mostly_off_the_event_loops(node):
-        for _ in range(10):
-            sync(since)
+        for device, since in zip(devices, tokens):
+            sync(device, since)
     node.stop()
 
 

@@ -57,21 +57,85 @@ struct MessagesFirstTests {
         #expect(node.service.counters.responses(ending == .message ? .urgent : .timeout) == 1)
     }
 
-    @Test("The pause grows during a stream of responses, and ends with the stream")
+    @Test("A large room's typing and receipts cause a response only where the room is open")
+    func largeRoom() throws {
+        let world = SyncWorld()
+        let (user, bob) = (world.user(alice), world.user("@bob:t").userID)
+        world.room(room, by: bob)
+        for number in 0..<19 { world.member(room, UserID(trusted: "@u\(number):t"), "join") }
+        world.member(room, alice, "join")
+        let node = FollowingNode(world)
+        node.advance()
+        func poll(
+            _ number: Int,
+            after last: FollowingNode.PendingSync?
+        ) throws -> FollowingNode.PendingSync {
+            guard number > 0 else {
+                return node.sync(user, since: try last?.view?.nextBatch, timeout: 100)
+            }
+            let body = #"""
+                {"conn_id":"\#(number)","lists":{"all":{"ranges":[[0,9]],"timeline_limit":1}},
+                 "room_subscriptions":{"\#(number == 2 ? room : "!other:t")":{"timeline_limit":1}},
+                 "extensions":{"typing":{"enabled":true},"receipts":{"enabled":true}}}
+                """#
+            return try node.slidingSync(user, body, from: last?.view?["pos"]?.string, timeout: 100)
+        }
+        var polls = try (0..<3).map { try poll($0, after: poll($0, after: nil)) }
+        let event = world.send(room, bob, "hello")
+        node.advance()
+        polls = try polls.enumerated().map { try poll($0, after: $1) }
+        world.receipt(room, bob, event)
+        node.advance()
+        let now = world.clock.withLock { $0 }
+        node.feed.setTyping(
+            roomID: room,
+            userID: bob,
+            until: now.adding(milliseconds: 9_000),
+            now: now
+        )
+        #expect(polls.map { $0.result != nil } == [false, false, true])
+        world.send(room, bob, "lunch")
+        node.advance()
+        for pending in polls {
+            let response = String(decoding: try #require(pending.result).get(), as: UTF8.self)
+            #expect(response.contains("m.typing") && response.contains("m.receipt"))
+        }
+        #expect(node.service.counters.responses(.background) == 1)
+    }
+
+    @Test(
+        "The pause grows during a stream of responses, exceeds 10 ms only on a busy node, and ends with the stream"
+    )
     func pause() {
         var now: WallTime = 1_000
         var pause: ResponsePause?
-        var lengths: [UInt64] = []
-        for gap: UInt64 in [0, 0, 0, 0, 0, 0, 3, 25] {
-            now = now.adding(milliseconds: gap)
-            pause = ResponsePause(after: pause, hasWaited: true, now: now, limit: 50)
-            #expect(pause?.end(after: 999) == nil, "The clock was set back")
-            let end = pause?.end(after: now) ?? now
-            lengths.append(end.milliseconds(since: now))
-            now = end
+        func lengths(
+            _ count: Int,
+            isBusy: Bool = false,
+            hasWaited: Bool = true,
+            gap: UInt64 = 0
+        ) -> [UInt64] {
+            (0..<count).map { _ in
+                now = now.adding(milliseconds: gap)
+                let next = ResponsePause(
+                    after: pause,
+                    hasWaited: hasWaited,
+                    isBusy: isBusy,
+                    now: now,
+                    limit: 50
+                )
+                #expect(next.end(after: 999) == nil, "The clock was set back")
+                let start = now
+                (pause, now) = (next, next.end(after: now) ?? now)
+                return now.milliseconds(since: start)
+            }
         }
-        #expect(lengths == [0, 10, 20, 30, 40, 50, 47, 0])
-        let late = ResponsePause(after: pause, hasWaited: false, now: 2_000, limit: 50)
-        #expect(late.end(after: 2_000) == 2_010)
+        #expect(lengths(5) == [0, 5, 10, 10, 10])
+        // Long pauses end at multiples of 10 ms.
+        #expect(lengths(9, isBusy: true) == [15, 20, 20, 30, 30, 40, 40, 50, 50])
+        #expect(lengths(9) == [40, 40, 30, 30, 20, 20, 10, 10, 10])
+        #expect(lengths(2, hasWaited: false) == [10, 10])
+        #expect(lengths(2, hasWaited: false, gap: 100) == [10, 20])
+        #expect(lengths(1, isBusy: true, gap: 25) == [0])
     }
 }

@@ -357,7 +357,9 @@ struct RoomTailTests {
         #expect(parseCount == 2)
         // Large requests are not cached, so that a client cannot make the server retain megabytes
         // of them.
-        #expect(try !perform(String(repeating: " ", count: 5_000)).isCacheable)
+        let large = String(repeating: " ", count: 5_000)
+        #expect(try perform(large) !== perform(large))
+        #expect(try !perform(String(repeating: " ", count: 33_000)).isCacheable)
     }
 
     @Test("Destroying a content key removes its content from the room tail cache")

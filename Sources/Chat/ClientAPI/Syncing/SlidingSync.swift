@@ -16,7 +16,7 @@ extension Endpoint {
         options: .whileSuspended,
         work: .startWithServices { call, responder, services in
             do throws(MatrixError) {
-                call.wait(try call.slidingRequest(), responder, in: services.syncs)
+                call.wait(try call.slidingRequest(services.syncs), responder, in: services.syncs)
             } catch {
                 responder.respond(call.gateway.response(to: error))
             }
@@ -25,7 +25,7 @@ extension Endpoint {
 }
 
 extension Call {
-    fileprivate func slidingRequest() throws(MatrixError) -> SyncRequest {
+    fileprivate func slidingRequest(_ syncs: SyncWaiter) throws(MatrixError) -> SyncRequest {
         // The timeout and presence parameters are the same as for `/sync`.
         let plain = try SyncRequest(requester: requester) {
             $0 == "timeout" || $0 == "set_presence" ? request.query($0) : nil
@@ -34,7 +34,7 @@ extension Call {
             requester: requester,
             position: request.query("pos"),
             timeout: min(plain.timeout, settings.limits.longPollMilliseconds),
-            try gateway.reading.sliding(request.body) { () throws(MatrixError) in
+            try syncs.sliding(request.body, of: requester) { () throws(MatrixError) in
                 try SlidingSyncParameters(parsing: optionalBody())
             }
         )

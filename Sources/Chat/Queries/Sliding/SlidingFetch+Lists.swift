@@ -15,11 +15,21 @@ extension SlidingFetch {
             var isSubscribed: Bool
         }
 
+        struct RankedRoom {
+            /// The index into the account's memberships.
+            let entry: Int
+            var activeAt: WallTime
+        }
+
         /// The selection for every room, if all are the same.
         var common: SelectedRoom?
         /// Otherwise, the selection for each room, by membership index.
         var selected: [SelectedRoom?] = []
         var counts: [(name: ByteString, count: Int)] = []
+        /// One bit for each list whose ranges omit some of its rooms.
+        var windows: UInt64 = 0
+        /// All rooms in the order of their last sorting, or none if no list needs an order.
+        var ranking: [RankedRoom] = []
 
         subscript(_ entry: Int) -> SelectedRoom? { common ?? selected[entry] }
     }
@@ -82,15 +92,18 @@ extension SlidingFetch {
         return count
     }
 
+    /// - Parameter ranking: The candidates with their current times, or none if those are unknown.
     func choose(
         among candidates: [CandidateRoom],
+        _ ranking: [RoomSelection.RankedRoom],
         deferring deferred: Set<PartitionID>
     ) throws -> RoomSelection {
         let preferences = base.account.preferences
         let showsAll = preferences.ignored.isEmpty && !preferences.blocksInvitations
         let present = showsAll ? candidates : candidates.filter { !isIgnored($0) }
         var selection = RoomSelection(
-            selected: Array(repeating: nil, count: base.account.memberships.count)
+            selected: Array(repeating: nil, count: base.account.memberships.count),
+            ranking: ranking
         )
         guard !parameters.lists.isEmpty || !parameters.subscriptions.isEmpty else {
             return selection
@@ -118,7 +131,8 @@ extension SlidingFetch {
             if !list.ranges.contains(where: {
                 $0.lowerBound == 0 && $0.upperBound >= rooms.count - 1
             }) {
-                let sorted = try order ?? sorted(present, sortKeys)
+                let sorted = try order ?? sorted(present, &selection.ranking, sortKeys)
+                selection.windows |= 1 << UInt64(number)
                 order = sorted
                 if rooms.count < present.count {
                     let chosen = Set(rooms.map(\.entry))
@@ -167,16 +181,24 @@ extension SlidingFetch {
     /// as they know of, and would otherwise miss an inactive room that the user has just joined.
     private func sorted(
         _ present: [CandidateRoom],
+        _ ranking: inout [RoomSelection.RankedRoom],
         _ sortKeys: RoomSortKeyCache.SortKeyLookup
     ) throws -> [CandidateRoom] {
-        let memberships = base.account.memberships
-        let times = try present.map { (room: $0, time: try sortKeys.activeAt($0.entry)) }
-        return times.sorted {
-            if $0.room.isNew != $1.room.isNew { return $0.room.isNew }
-            return $0.time == $1.time
-                ? memberships[$0.room.entry].roomID < memberships[$1.room.entry].roomID
-                : $0.time > $1.time
-        }.map(\.room)
+        if ranking.isEmpty {
+            ranking = try present.map {
+                .init(entry: $0.entry, activeAt: try sortKeys.activeAt($0.entry))
+            }
+        }
+        let roomIDs = base.account.rooms.value.roomIDs
+        // An earlier ranking is almost in order, so this takes linear time.
+        ranking.sort {
+            $0.activeAt == $1.activeAt
+                ? roomIDs[$0.entry] < roomIDs[$1.entry] : $0.activeAt > $1.activeAt
+        }
+        var byEntry = [CandidateRoom?](repeating: nil, count: roomIDs.count)
+        for room in present { byEntry[room.entry] = room }
+        let rooms = ranking.compactMap { byEntry[$0.entry] }
+        return rooms.filter(\.isNew) + rooms.filter { !$0.isNew }
     }
 
     private func permits(
@@ -221,8 +243,8 @@ extension SlidingFetch {
             return
         }
         var left = SentRooms.exceptionsMax
-        for room in try order ?? sorted(present, sortKeys)
-        where selection.selected[room.entry] != nil {
+        let order = try order ?? sorted(present, &selection.ranking, sortKeys)
+        for room in order where selection.selected[room.entry] != nil {
             if left > 0 { left -= 1 } else { selection.selected[room.entry] = nil }
         }
     }

@@ -6,8 +6,8 @@ import Primitives
 import Sync
 
 /// A builder of sliding sync responses (MSC4186). It uses the same plan and sections as `/sync` and
-/// adds the selection of rooms. The server stores no connection state; the client's position token
-/// contains it.
+/// adds the selection of rooms. The client's position token contains the connection state. A node
+/// keeps the last selection only as a cache.
 struct SlidingFetch {
     let base: SyncFetch
     let parameters: SlidingSyncParameters
@@ -17,10 +17,10 @@ struct SlidingFetch {
     let groups: RoomGroups
     let scopes: SentScopes
 
-    init(_ base: SyncFetch, _ parameters: SlidingSyncParameters, _ known: SlidingPosition?) {
+    init(_ base: SyncFetch, _ parameters: SlidingSyncParameters) {
         self.base = base
         self.parameters = parameters
-        self.known = known
+        known = base.sync.sincePosition?.sliding
         direct = DirectRooms(base.user, base.view)
         groups = RoomGroups(base)
         scopes = SentScopes(parameters)
@@ -50,10 +50,8 @@ struct SlidingFetch {
     func compose(deferring deferred: Set<PartitionID>) throws -> SyncFetch.SyncResponse {
         let typing = base.typingUpdates(deferring: deferred)
         let activities = base.known()
-        let plan = base.plan(deferring: deferred, typing, activities)
-        let all = chooseAll(plan)
-        let candidates = all == nil ? candidates(plan) : []
-        let selection = try all ?? choose(among: candidates, deferring: deferred)
+        let plan = try base.plan(deferring: deferred, typing, activities)
+        let (selection, examined) = try select(plan, deferring: deferred)
         let isFirst = known == nil
         var draft = Draft(
             deferred: deferred,
@@ -67,7 +65,11 @@ struct SlidingFetch {
                 reserving: isFirst ? 65_536 : 2_048
             )
         )
-        let rooms = try all == nil ? addRooms(candidates, &draft) : addUpdates(&draft)
+        let rooms =
+            switch examined {
+            case .none: try addUpdates(&draft)
+            case .changed(let candidates), .all(let candidates): try addRooms(candidates, &draft)
+            }
         let extensions = try extensions(&draft, rooms, typing)
         var next = SlidingPosition(
             stream: base.nextToken(plan),
@@ -76,19 +78,48 @@ struct SlidingFetch {
             device: base.sync.requester.deviceID
         )
         next.scopes = scopes
+        var settled: SettledSelection?
         // The next pass deletes the delivered to-device messages, and more may be pending.
-        let isAll =
-            extensions.toDevice?.messages.isEmpty != false
-            && hasSentAll(candidates, selection, rooms)
+        var isAll = extensions.toDevice?.messages.isEmpty != false
+        switch examined {
+        case .none: break
+        case .changed: settled = SettledSelection(selection, base.account)
+        case .all(let candidates) where isSettled(candidates, draft, rooms):
+            settled = SettledSelection(selection, base.account)
+        case .all(let candidates): isAll = isAll && hasSentAll(candidates, selection, rooms)
+        }
         let request = base.sync.sliding.flatMap { isAll && $0.isCacheable ? $0 : nil }
-        let idle = request.map { ($0, selection.counts, extensions.idle) }
-        let position = next.text
+        let position = next.text(after: known, base.sync.since)
         return SyncFetch.SyncResponse(
             isEmpty: draft.body.isEmpty && extensions.isEmpty,
             body: draft.body.finish(position: position, extensions),
             next: position,
-            idle: idle.map { .sliding($0, lists: $1, $2) }
+            position: SincePosition(next, selection: settled),
+            idle: request.map { .sliding($0, lists: selection.counts, extensions.idle) }
         )
+    }
+
+    /// The rooms that a pass examines individually.
+    private enum ExaminedRooms {
+        /// The client has and wants all rooms in the same way.
+        case none
+        /// The selection of the previous pass still applies.
+        case changed([CandidateRoom])
+        case all([CandidateRoom])
+    }
+
+    private func select(
+        _ plan: SyncPlan,
+        deferring deferred: Set<PartitionID>
+    ) throws -> (RoomSelection, ExaminedRooms) {
+        if let all = chooseAll(plan) { return (all, .none) }
+        let kept = deferred.isEmpty ? try keptSelection(plan) : nil
+        if let kept, let changed = kept.changed { return (kept.selection, .changed(changed)) }
+        try view.eventLoopBudget?.spend(memberships.count * EventLoopBudget.workPerListedRoom)
+        service.counters.countSelection()
+        let candidates = candidates(plan)
+        let ranking = kept?.selection.ranking ?? []
+        return (try choose(among: candidates, ranking, deferring: deferred), .all(candidates))
     }
 
     /// Returns whether the client's new position records every selected room as sent.

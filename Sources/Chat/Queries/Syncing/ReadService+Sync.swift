@@ -6,15 +6,13 @@ import Primitives
 import Projections
 import Sync
 
-/// A sync request with parsed parameters. It is small, because thousands of waiting requests each
-/// hold one.
+/// A sync request with parsed parameters. Thousands of waiting requests each hold one.
 struct PreparedSync: Sendable {
     let requester: Requester
     let account: PartitionID
-    /// The validated text of the sync token or sliding position. It is a quarter of the size of the
-    /// parsed form.
+    /// The validated text of the sync token or sliding position.
     var since: String?
-    /// The parsed form of `since`. A sliding sync does not keep it while it waits.
+    /// The parsed form of `since`.
     var sincePosition: SincePosition?
     /// Nil for a `/sync` of all rooms.
     let sliding: SlidingRequest?
@@ -50,10 +48,9 @@ struct PreparedSync: Sendable {
         return true
     }
 
-    /// A copy for the pass that follows a wait. It omits a parsed sliding position, which can be large.
+    /// A copy for the pass that follows a wait.
     var afterWait: PreparedSync {
         var sync = self
-        if sliding != nil { sync.sincePosition = nil }
         sync.expectsUpdates = true
         return sync
     }
@@ -64,15 +61,25 @@ final class SincePosition: Sendable {
     let stream: StreamToken
     /// Set for a sliding sync.
     let sliding: SlidingPosition?
+    /// The rooms that the sliding sync selected when this node issued the position, if they are kept.
+    let selection: SlidingFetch.SettledSelection?
 
     init(_ stream: StreamToken) {
         self.stream = stream
         sliding = nil
+        selection = nil
     }
 
-    init(_ position: SlidingPosition) {
+    init(_ position: SlidingPosition, selection: SlidingFetch.SettledSelection? = nil) {
         stream = position.stream
         sliding = position
+        self.selection = selection
+    }
+
+    /// The approximate memory size in bytes.
+    var cost: Int {
+        let exceptions: Int = sliding?.rooms.exceptionCount ?? 0
+        return 384 + 32 * stream.positions.count + 64 * exceptions + (selection?.cost ?? 0)
     }
 }
 
@@ -139,13 +146,15 @@ struct SyncPass: Sendable {
 final class CaughtUpPosition: Sendable {
     /// The content of the response if the request times out without changes.
     enum Idle: Sendable {
-        /// The device's key counts as last sent, and the parsed token.
-        case sync(DeviceSection, SincePosition)
+        /// The device's key counts as last sent.
+        case sync(DeviceSection)
         case sliding(SlidingRequest, lists: [(name: ByteString, count: Int)], SlidingExtensions)
     }
 
     /// The token that the device received.
     let next: String
+    /// The parsed form of `next`.
+    let position: SincePosition
     let idle: Idle
     let filter: SharedFilter
     let subscription: FeedSubscription
@@ -163,17 +172,22 @@ final class CaughtUpPosition: Sendable {
         self.idle = idle
         self.filter = filter
         next = response.next
+        position = response.position
         subscription = listening.subscription
         serial = listening.serial
         hasMessagesToDelete = response.hasMessagesToDelete
     }
 
-    /// The parsed form of `next`, or nil for a sliding sync.
-    var position: SincePosition? { if case .sync(_, let position) = idle { position } else { nil } }
+    var slidingRequest: SlidingRequest? {
+        if case .sliding(let request, _, _) = idle { request } else { nil }
+    }
+
+    /// The approximate memory size in bytes.
+    var cost: Int { 256 + next.utf8.count + position.cost + (slidingRequest?.cost ?? 0) }
 
     var body: [UInt8] {
         switch idle {
-        case .sync(let device, _):
+        case .sync(let device):
             var body = SyncBody(now: .zero, reserving: 64)
             return body.finish(nextBatch: next, device)
         case .sliding(_, let lists, let extensions):
@@ -374,9 +388,7 @@ extension ReadService {
             let withheld = view.store.withheld
             deferred.formUnion(withheld)
             let account = try account(sync, listening, view)
-            guard !isPeek || account.memberships.count <= Self.peekRoomsMax else {
-                throw WouldBlock()
-            }
+            try view.eventLoopBudget?.spend(account.memberships.count * EventLoopBudget.workPerRoom)
             let restarts = try restarts(mayBlock: !isPeek)
             let fetch = SyncFetch(sync, listening, view, account, restarts)
             // The restart may have happened while the request was waiting.
@@ -469,8 +481,6 @@ extension ReadService {
         view.eventLoopBudget = EventLoopBudget()
         return view
     }
-
-    private static let peekRoomsMax = 64
 
     private func listen(_ sync: PreparedSync, isPeek: Bool) throws -> FeedListenResult {
         let user = sync.requester.userID

@@ -12,8 +12,6 @@ import Sync
 final class SyncFetch {
     let sync: PreparedSync
     let since: StreamToken?
-    /// The position of a sliding sync.
-    private let position: SlidingPosition?
     let listening: FeedListenResult
     let view: ReadView
     let account: AccountCache.Account
@@ -45,15 +43,7 @@ final class SyncFetch {
                 restarts.bound($0.partition)
             )
         }
-        let origin =
-            sync.sincePosition
-            ?? sync.since.flatMap { text in
-                let device = sync.requester
-                let read = SlidingPosition.read(text, by: device.userID, device.deviceID)
-                return if case .position(let known) = read { SincePosition(known) } else { nil }
-            }
-        position = origin?.sliding
-        since = origin?.stream
+        since = sync.sincePosition?.stream
     }
 
     /// Returns the index up to which this response covers a partition: what the view is guaranteed
@@ -129,6 +119,7 @@ final class SyncFetch {
         let body: [UInt8]
         /// The token in the response.
         let next: String
+        let position: SincePosition
         /// Nil if there may be more to send even without new changes.
         let idle: CaughtUpPosition.Idle?
         /// See `CaughtUpPosition.hasMessagesToDelete`.
@@ -137,11 +128,11 @@ final class SyncFetch {
 
     func compose(deferring deferred: Set<PartitionID>) throws -> SyncResponse {
         if let sliding = sync.sliding {
-            return try SlidingFetch(self, sliding.parameters, position).compose(deferring: deferred)
+            return try SlidingFetch(self, sliding.parameters).compose(deferring: deferred)
         }
         let typing = typingUpdates(deferring: deferred)
         let known = known()
-        let plan = plan(deferring: deferred, typing, known)
+        let plan = try plan(deferring: deferred, typing, known)
         var items = try accountData(plan)
         let isFirst = plan.accountSince == nil
         // Reserving capacity avoids repeated copying of a body with many rooms.
@@ -186,7 +177,8 @@ final class SyncFetch {
             isEmpty: body.isEmpty && device.isEmpty,
             body: body.finish(nextBatch: text, device),
             next: text,
-            idle: hasMore ? nil : .sync(device.counts, SincePosition(next)),
+            position: SincePosition(next),
+            idle: hasMore ? nil : .sync(device.counts),
             hasMessagesToDelete: !device.messages.isEmpty
         )
     }
@@ -226,7 +218,7 @@ final class SyncFetch {
         deferring deferred: Set<PartitionID>,
         _ typing: TypingUpdates,
         _ known: [FeedActivity]
-    ) -> SyncPlan {
+    ) throws(WouldBlock) -> SyncPlan {
         let accountSince = since?.account
         let isQuiet = listening.account.accountData.flatMap { floor in
             accountSince.map { floor <= $0 }
@@ -241,13 +233,17 @@ final class SyncFetch {
             accountIsQuiet: isQuiet ?? false,
             typing: TypingCursor(typing.known)
         )
-        return planner.plan(account.rooms.value, applied: applied, holding: deferred) { number, _ in
+        let plan = planner.plan(account.rooms.value, applied: applied, holding: deferred) {
+            number,
+            _ in
             switch known[number] {
             case .quiet: .quiet
             case .changed: .changed
             case .unknown: .unknown
             }
         }
+        try view.eventLoopBudget?.spend(plan.rooms.count * EventLoopBudget.workPerChangedRoom)
+        return plan
     }
 
     /// Returns the activity of the user's rooms since the token, by membership index, from one
@@ -297,13 +293,12 @@ final class SyncFetch {
         guard !items.byRoom.isEmpty || !typists.isEmpty else { return messageOnlyRooms }
         // These rooms have only new account data or typing. A room that has not been sent yet will
         // include both when it is sent.
-        for entry in account.memberships
-        where canUpdate(entry, until: plan.accountUntil, deferring: deferred) {
+        for entry in memberships(in: Array(items.byRoom.keys) + typists.keys)
+        where canUpdate(entry, until: plan.accountUntil, deferring: deferred)
+            && filter.permits(room: entry.roomID)
+        {
             let data = items.byRoom[entry.roomID]
             let typing = typists[entry.roomID]
-            guard data != nil || typing != nil, filter.permits(room: entry.roomID) else {
-                continue
-            }
             guard !isDeferred(entry.partition, deferred) else {
                 // Room account data comes from the account's partition and is sent only once, as is
                 // typing. Unread counts are omitted because they would be stale.
@@ -331,6 +326,14 @@ final class SyncFetch {
             try addJoined(entry, window, data ?? [], typing, to: &body)
         }
         return messageOnlyRooms
+    }
+
+    /// Returns the user's memberships in the given rooms, in the order of all memberships.
+    private func memberships(in roomIDs: [RoomID]) -> [RoomMembership] {
+        let numbers = roomIDs.compactMap {
+            account.rooms.value.index(of: $0, in: service.map.partition(of: $0))
+        }
+        return Set(numbers).sorted().map { account.memberships[$0] }
     }
 
     /// Adds one joined room, and returns whether it had only messages since the last sync.

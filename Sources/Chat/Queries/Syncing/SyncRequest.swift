@@ -8,13 +8,29 @@ import Synchronization
 /// waiting requests can share instances.
 package final class SlidingRequest: Sendable {
     let parameters: SlidingSyncParameters
-    /// The largest body that is cached. Few clients send a longer one.
-    static let smallBodyBytesMax = 4_096
-    /// Whether the request is small enough to cache.
+    /// The rooms whose typing and receipts the client wants at once, because it has subscribed to them.
+    let openRooms: Set<RoomID>
+    /// Whether the request is small enough to keep until the device's next request.
     package let isCacheable: Bool
-    package init(_ parameters: SlidingSyncParameters, isCacheable: Bool = true) {
+    /// The source of `parameters`, if it is known and the request is cacheable.
+    private let body: [UInt8]?
+
+    /// The largest cacheable body. Clients repeat their required state for each subscription.
+    private static let bodyBytesMax = 32 << 10
+
+    package init(_ parameters: SlidingSyncParameters, body: [UInt8]? = nil) {
         self.parameters = parameters
-        self.isCacheable = isCacheable
+        let wantsSignals = parameters.typing != nil || parameters.receipts != nil
+        openRooms = wantsSignals ? Set(parameters.subscriptions.map(\.roomID)) : []
+        isCacheable = body?.count ?? 0 <= Self.bodyBytesMax
+        self.body = isCacheable ? body : nil
+    }
+
+    /// The approximate memory size in bytes.
+    var cost: Int { 256 + 3 * (body?.count ?? 0) }
+
+    func hasBody(_ other: [UInt8]) -> Bool {
+        body == other
     }
 
     /// The changes that can produce a response. Sliding sync has no presence, and a connection for
@@ -28,6 +44,9 @@ package final class SlidingRequest: Sendable {
 /// A cache of parsed sliding sync bodies. Clients repeat the whole body in each request, and most
 /// bodies are identical.
 final class SlidingRequestCache: Sendable {
+    /// A longer body has subscriptions, so other devices do not send it.
+    private static let bodyBytesMax = 4_096
+
     private let cache = Mutex(GenerationalCache<[UInt8], SlidingRequest>(max: 256))
 
     func removeAll() { cache.withLock { $0.removeAll() } }
@@ -37,12 +56,12 @@ final class SlidingRequestCache: Sendable {
         _ body: [UInt8],
         _ read: () throws(MatrixError) -> SlidingSyncParameters
     ) throws(MatrixError) -> SlidingRequest {
-        guard body.count <= SlidingRequest.smallBodyBytesMax else {
-            return SlidingRequest(try read(), isCacheable: false)
+        guard body.count <= Self.bodyBytesMax else {
+            return SlidingRequest(try read(), body: body)
         }
         if let known = cache.withLock({ $0.find(body) }) { return known }
-        let made = SlidingRequest(try read())
-        // A body with a to-device token is sent only once, so it is not cached.
+        let made = SlidingRequest(try read(), body: body)
+        // A body with a to-device token belongs to one device, so it is not cached.
         if made.parameters.toDevice?.since == nil {
             cache.withLock { $0.keep(made, body) }
         }

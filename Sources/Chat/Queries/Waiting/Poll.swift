@@ -21,6 +21,7 @@ final class Poll: Sendable {
         var stopTimer: (@Sendable () -> Void)?
         var wakeCause: FeedWakeCause?
         var previousPause: ResponsePause?
+        var caughtUp: CaughtUpPosition?
     }
 
     let request: SyncRequest
@@ -49,6 +50,12 @@ final class Poll: Sendable {
         set { open.withLock { $0.previousPause = newValue } }
     }
 
+    /// The position in the stored body, from which the request after a timeout resumes.
+    var caughtUp: CaughtUpPosition? {
+        get { open.withLock { $0.caughtUp } }
+        set { open.withLock { $0.caughtUp = newValue } }
+    }
+
     func update<Step: Sendable>(_ body: (inout PollState<FeedWaiter>) -> Step) -> Step {
         open.withLock { body(&$0.state) }
     }
@@ -65,7 +72,7 @@ final class Poll: Sendable {
 
     func close() -> (answer: SyncCompletion?, stopTimer: (@Sendable () -> Void)?) {
         open.withLock { open in
-            defer { (open.respond, open.stopTimer) = (nil, nil) }
+            defer { (open.respond, open.stopTimer, open.caughtUp) = (nil, nil, nil) }
             return (open.respond, open.stopTimer)
         }
     }

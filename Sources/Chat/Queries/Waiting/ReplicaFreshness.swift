@@ -74,11 +74,11 @@ struct StalenessCheck: Sendable {
     ///
     /// - Parameter applied: Returns the index up to which the request sees a partition.
     func possiblyStale(
-        _ partitions: Set<PartitionID>,
+        _ partitions: some Sequence<PartitionID>,
         applied: (PartitionID) -> LogIndex
     ) -> Set<PartitionID> {
         guard let requirement else { return [] }
-        return partitions.filter { partition in
+        let stale = partitions.filter { partition in
             requirement.needsBarrier(
                 on: partition,
                 provenAt: fresh[partition],
@@ -86,6 +86,7 @@ struct StalenessCheck: Sendable {
                 isUnreachable: unreachable.contains(partition)
             )
         }
+        return Set(stale)
     }
 
     /// Returns the partitions of an account and its joined rooms that need a read barrier.
@@ -95,10 +96,10 @@ struct StalenessCheck: Sendable {
         applied: (PartitionID) -> LogIndex
     ) -> Set<PartitionID> {
         guard requirement != nil else { return [] }
-        var partitions: Set<PartitionID> = [account]
+        var partitions = [account]
         for group in memberships.partitions
         where group.rooms.contains(where: { memberships.all[$0].membership == .join }) {
-            partitions.insert(group.partition)
+            partitions.append(group.partition)
         }
         return possiblyStale(partitions, applied: applied)
     }

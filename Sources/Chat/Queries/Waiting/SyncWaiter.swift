@@ -4,7 +4,7 @@ package import MatrixModel
 package import Platform
 package import Primitives
 import Projections
-import Sync
+package import Sync
 import Synchronization
 
 /// The long-poll manager for syncs. A sync without updates waits until the change feed wakes it or
@@ -49,42 +49,8 @@ package final class SyncWaiter: Sendable {
     private let catchUpQueue: FairQueue?
     private let schedule: Schedule
     private let limits: Limits
-    private struct Table: Sendable {
-        /// The polls of each user, oldest first.
-        var polls: [UserID: [Poll]] = [:]
-        /// The last few connections of each device, newest last. The number is limited because a
-        /// device can use a new connection ID for every request.
-        var devices: GenerationalCache<Requester, [Connection]>
-
-        mutating func lastResponse(at key: SyncConnectionID) -> LastResponse? {
-            devices.find(key.device)?.last { $0.name == key.connection }?.lastResponse
-        }
-
-        mutating func keep(_ lastResponse: LastResponse, at key: SyncConnectionID) {
-            let connection = Connection(name: key.connection, lastResponse: lastResponse)
-            let changed: Void? = devices.change(key.device) { known in
-                known.removeAll { $0.name == connection.name }
-                if known.count >= Connection.perDeviceMax { known.removeFirst() }
-                known.append(connection)
-            }
-            if changed == nil { devices.keep([connection], key.device) }
-        }
-    }
-
-    private struct Connection: Sendable {
-        static let perDeviceMax = 4
-
-        let name: ByteString?
-        let lastResponse: LastResponse
-    }
-
-    /// The pause after a device's last response, and the resulting position.
-    private struct LastResponse: Sendable {
-        let pause: ResponsePause?
-        let caughtUp: CaughtUpPosition?
-    }
-
-    private let table: Mutex<Table>
+    private let hasQueuedRequests: @Sendable () -> Bool
+    private let table: PollTable
     /// The polls that arrived during their pause, grouped by the millisecond at which they resume.
     private let paused = Mutex<[WallTime: [(Poll, LastResponse)]]>([:])
 
@@ -118,8 +84,8 @@ package final class SyncWaiter: Sendable {
         )
         self.schedule = schedule
         catchUpQueue = executeInLane.map { execute in FairQueue(on: { execute(.bulk, $0) }) }
-        let devicesMax = service.settings.caches.entries(for: .lastResponses, bytesEach: 1_024)
-        table = Mutex(Table(devices: GenerationalCache(max: devicesMax)))
+        self.hasQueuedRequests = hasQueuedRequests
+        table = PollTable(bytes: service.settings.caches.bytes(for: .lastResponses))
         service.feed.startBackground(
             schedule: { _ = schedule($0, $1) },
             execute: { job in
@@ -127,6 +93,18 @@ package final class SyncWaiter: Sendable {
             },
             hasQueuedRequests: hasQueuedRequests
         )
+    }
+
+    /// Returns the parsed body of a sliding sync. A device repeats its body in most requests.
+    ///
+    /// - Parameter read: Parses a body that is not cached.
+    package func sliding(
+        _ body: [UInt8],
+        of device: Requester,
+        _ read: () throws(MatrixError) -> SlidingSyncParameters
+    ) throws(MatrixError) -> SlidingRequest {
+        if let known = table.slidingRequest(of: device, withBody: body) { return known }
+        return try service.sliding(body, read)
     }
 
     /// Starts a long poll. The completion is called exactly once unless the ticket is cancelled
@@ -138,14 +116,8 @@ package final class SyncWaiter: Sendable {
         _ respond: @escaping SyncCompletion
     ) -> SyncTicket {
         let poll = Poll(request, trace, respond)
-        let (released, lastResponse) = table.withLock { table in
-            table.polls[poll.userID, default: []].append(poll)
-            return (
-                overdue(in: table.polls[poll.userID]!, for: request.connectionID),
-                request.mayWait ? table.lastResponse(at: request.connectionID) : nil
-            )
-        }
-        for old in released { release(old) }
+        let (polls, lastResponse) = table.insert(poll)
+        for old in overdue(in: polls, for: request.connectionID) { release(old) }
         guard let lastResponse else {
             executeCatchUp(for: poll) { self.begin(poll) }
             return SyncTicket(poll: poll)
@@ -215,6 +187,7 @@ package final class SyncWaiter: Sendable {
         else {
             return .begin
         }
+        poll.caughtUp = caughtUp
         switch poll.update({ $0.passFinished(caughtUp.body, hasUpdates: false) }) {
         case .nothing: return .wait
         case .respond(let body):
@@ -254,9 +227,7 @@ package final class SyncWaiter: Sendable {
     /// Fails the polls of the given devices, or of all the user's devices, because their tokens
     /// were revoked. The results of running passes are discarded.
     package func revoke(_ user: UserID, devices: [DeviceID]? = nil) {
-        let revoked = table.withLock { table in
-            (table.polls[user] ?? []).filter { devices?.contains($0.deviceID) ?? true }
-        }
+        let revoked = table.polls(of: user).filter { devices?.contains($0.deviceID) ?? true }
         for poll in revoked { end(poll)?(.failure(.unknownToken())) }
     }
 
@@ -268,24 +239,22 @@ package final class SyncWaiter: Sendable {
     /// Fails the polls of all accounts in a partition with status 503, because a Raft snapshot may
     /// have revoked their tokens. The clients retry, which authenticates them again.
     package func interruptAll(in partition: PartitionID) {
-        let all = table.withLock { $0.polls.values.flatMap { $0 } }
-        for poll in all where service.partition(of: poll.userID) == partition {
+        for poll in table.all where service.partition(of: poll.userID) == partition {
             end(poll)?(.failure(.behind))
         }
     }
 
     /// The number of polls that are waiting or running.
-    package var count: Int { table.withLock { $0.polls.values.reduce(0) { $0 + $1.count } } }
+    package var count: Int { table.count }
 
     /// Completes all polls immediately, for shutdown.
     package func releaseAll() {
-        let all = table.withLock { $0.polls.values.flatMap { $0 } }
-        for poll in all { release(poll) }
+        for poll in table.all { release(poll) }
     }
 
     /// Completes a user's polls with their current results.
     package func release(_ user: UserID) {
-        for poll in table.withLock({ $0.polls[user] ?? [] }) { release(poll) }
+        for poll in table.polls(of: user) { release(poll) }
     }
 
     package func release(_ ticket: SyncTicket) { release(ticket.poll) }
@@ -396,6 +365,7 @@ package final class SyncWaiter: Sendable {
                 if syncPass.possiblyStale.contains(.keys) { sync.keyBarriersLeft -= 1 }
                 return confirm(poll, sync, syncPass.possiblyStale)
             }
+            poll.caughtUp = syncPass.caughtUp
             switch poll.update({ $0.passFinished(syncPass.body, hasUpdates: hasUpdates) }) {
             case .nothing: return
             case .respond(let body):
@@ -482,6 +452,7 @@ package final class SyncWaiter: Sendable {
             subscription,
             after: serial,
             scope: sync.sliding?.feedScope ?? .all,
+            openRooms: sync.sliding?.openRooms ?? [],
             now: service.now()
         ) { [self, sync = sync.afterWait] cause in
             poll.wakeCause = cause
@@ -518,7 +489,8 @@ package final class SyncWaiter: Sendable {
     /// Responds with a stored body that has no updates.
     private func respond(_ poll: Poll, _ body: [UInt8]) {
         service.counters.countResponse(.timeout)
-        close(poll)?(.success(body))
+        let last = poll.caughtUp.map { LastResponse(pause: poll.previousPause, caughtUp: $0) }
+        close(poll, last)?(.success(body))
     }
 
     private func respond(_ poll: Poll, _ body: [UInt8], from pass: SyncPass) {
@@ -536,6 +508,7 @@ package final class SyncWaiter: Sendable {
             : ResponsePause(
                 after: poll.previousPause,
                 hasWaited: cause != nil,
+                isBusy: hasQueuedRequests(),
                 now: service.now(),
                 limit: limits.pauseMilliseconds
             )
@@ -554,13 +527,7 @@ package final class SyncWaiter: Sendable {
     private func close(_ poll: Poll, _ lastResponse: LastResponse? = nil) -> SyncCompletion? {
         let (respond, stop) = poll.close()
         stop?()
-        let user = poll.userID
-        table.withLock { table in
-            if let lastResponse { table.keep(lastResponse, at: poll.request.connectionID) }
-            guard let index = table.polls.index(forKey: user) else { return }
-            table.polls.values[index].removeAll { $0 === poll }
-            if table.polls.values[index].isEmpty { table.polls.remove(at: index) }
-        }
+        table.remove(poll, lastResponse)
         return respond
     }
 }

@@ -76,6 +76,8 @@ package struct SentRooms: Hashable, Sendable {
     /// Whether there are no exceptions.
     package var isUniform: Bool { exceptions.isEmpty }
 
+    package var exceptionCount: Int { exceptions.count }
+
     /// Whether no room was sent.
     package var isEmpty: Bool { others == nil && exceptions.isEmpty }
 
@@ -165,6 +167,15 @@ package struct SlidingPosition: Hashable, Sendable {
         scopes.encode(into: &writer)
         writer.u32(CRC32C.of(writer.bytes))
         return stream.text + "." + Base64.encode(writer.bytes, urlSafe: true)
+    }
+
+    /// Returns `text`, without encoding the rooms again if they are those of the previous position.
+    package func text(after previous: SlidingPosition?, _ previousText: String?) -> String {
+        guard let previous, let previousText,
+            (previous.owner, previous.scopes, previous.rooms) == (owner, scopes, rooms),
+            let dot = previousText.utf8.lastIndex(of: UInt8(ascii: "."))
+        else { return text }
+        return stream.text + previousText[dot...]
     }
 
     /// The result of parsing a `pos` token.

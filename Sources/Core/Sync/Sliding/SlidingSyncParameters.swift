@@ -239,6 +239,9 @@ package struct RoomListFilter: Hashable, Sendable {
     /// Whether the filter needs room state in addition to the account's data.
     package var needsRoomState: Bool { isEncrypted != nil || types != nil || !notTypes.isEmpty }
 
+    /// Whether the filter needs the user's tags or direct chats.
+    package var needsAccountData: Bool { isDirect != nil || tags != nil || !notTags.isEmpty }
+
     package init() {}
 
     init(parsing view: JSONView?) throws(MatrixError) {
