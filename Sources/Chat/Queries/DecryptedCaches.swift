@@ -11,6 +11,7 @@ final class DecryptedCaches: Sendable {
     let tails: RoomTailCache
     let initialSyncRooms: InitialSyncRoomCache
     let histories: RoomHistoryCache
+    let emptyRanges = EmptyRangeCache()
     let sortKeys: RoomSortKeyCache
     let roomConfigurations = RoomSyncConfigurationCache()
     let slidingRequests = SlidingRequestCache()
@@ -50,6 +51,7 @@ final class DecryptedCaches: Sendable {
         tails.removeAll()
         initialSyncRooms.removeAll()
         histories.removeAll()
+        emptyRanges.removeAll()
         sortKeys.removeAll()
         roomConfigurations.removeAll()
         slidingRequests.removeAll()

@@ -28,7 +28,13 @@ extension ReadView {
             var view = self
             view.unreadPool = UnreadBudget.Pool()
             var sources = try rooms(of: requester.userID).compactMap {
-                try RoomNotificationCursor($0, reader, before: end, view)
+                try RoomNotificationCursor(
+                    $0,
+                    reader,
+                    before: end,
+                    onlyHighlights: wantsHighlights,
+                    view
+                )
             }
             var rowsLeft = settings.pageRowsMax
             var workLeft = Self.pageWorkMax
@@ -55,6 +61,7 @@ extension ReadView {
                 }
                 queue.advanceNewest(to: sources[latest].time)
             }
+            for source in sources { service.caches.emptyRanges.keep(source.empty) }
             let isOver = queue.newest == nil
             writer.endArray()
             if let next, !isOver { writer.member("next_token", String(next.milliseconds)) }
@@ -119,6 +126,8 @@ private struct RoomNotificationCursor {
     private var event: RenderedEvent?
     /// Loaded for the room's first notification and reused for the others.
     private var read: ReadPositions?
+    /// The ranges without a highlight, if the cursor may skip them.
+    private(set) var empty: EmptyRanges?
 
     /// The timeline time of the next event, or nil if there is none.
     var time: WallTime? { event?.timelineTime }
@@ -127,19 +136,35 @@ private struct RoomNotificationCursor {
         _ roomID: RoomID,
         _ reader: PushUser,
         before time: WallTime?,
+        onlyHighlights: Bool,
         _ view: ReadView
     ) throws {
-        guard let rows = try view.rows(of: roomID), let head = try rows.reader.head(rows.room)
+        let subject = EmptyRangeCache.Subject.highlights(
+            reader.userID,
+            preferences: reader.preferences.version
+        )
+        let known =
+            onlyHighlights
+            ? view.service.caches.emptyRanges.ranges(without: subject, in: roomID, view) : nil
+        guard known?.coversRoom != true, let rows = try view.rows(of: roomID),
+            let head = try rows.reader.head(rows.room)
         else {
             return nil
         }
         self.reader = reader
         self.view = view
         access = try RoomAccess(rows, userID: reader.userID, in: view)
-        room = try view.service.caches.unread.room(rows, head).push
+        let context = try view.service.caches.unread.room(rows, head)
+        room = context.push
         recipient = RoomRecipient(reader.userID, reader.preferences.rules, in: rows)
         let before = access.memberships.last { $0.value != .join } ?? access.memberships.first
         start = StreamPosition(before?.position ?? 0)
+        // No default rule that highlights depends on the number of members.
+        let members = reader.preferences.areDefaults ? 0 : UInt64(room.memberCount)
+        let membership = access.memberships.last?.position ?? 0
+        empty = known
+        empty?.require(context: [context.power, membership, members])
+        empty?.insert(from: .zero, to: start)
         let end = view.end(of: rows)
         try advance(below: try time.map { try rows.boundary(of: $0, before: end) } ?? end)
     }
@@ -149,9 +174,15 @@ private struct RoomNotificationCursor {
     private mutating func advance(below position: StreamPosition) throws {
         event = nil
         var next: RenderedEvent?
-        try rows.timeline(from: start, to: position, reverse: true) { scanned in
-            next = try scanned.render()
-            return false
+        let rows = rows
+        try empty.scan(from: start, to: position, reverse: true) { gap, report in
+            try rows.timeline(from: gap.lowerBound, to: gap.upperBound, reverse: true) { scanned in
+                next = try scanned.render()
+                // The event counts as a hit until `take` has evaluated it.
+                report(scanned.position, true)
+                return false
+            }
+            return next == nil
         }
         event = next
     }
@@ -160,7 +191,18 @@ private struct RoomNotificationCursor {
     mutating func take(charging workLeft: inout Int) throws -> (RenderedEvent, PushOutcome)? {
         guard let event else { return nil }
         workLeft -= event.content.count + UnreadBudget.parsingWork(bytes: event.content.count)
-        try advance(below: StreamPosition(event.position))
+        let position = StreamPosition(event.position)
+        try advance(below: position)
+        let outcome = try evaluate(event, charging: &workLeft)
+        if outcome?.highlights != true { empty?.insert(from: position, to: position.next) }
+        return outcome.map { (event, $0) }
+    }
+
+    /// Returns nil unless the event notified the user.
+    private func evaluate(
+        _ event: RenderedEvent,
+        charging workLeft: inout Int
+    ) throws -> PushOutcome? {
         guard event.sender != reader.userID, event.redactedBy == nil, access.permits(event),
             !reader.preferences.ignored.contains(event.sender),
             let parsed = view.service.caches.unread.events.parsed(event, in: rows)
@@ -169,7 +211,7 @@ private struct RoomNotificationCursor {
             workLeft -= reader.preferences.rules.work(for: parsed)
         }
         let outcome = try recipient.evaluate(parsed, at: event.position, in: room)
-        return outcome.notifies ? (event, outcome) : nil
+        return outcome.notifies ? outcome : nil
     }
 
     mutating func write(

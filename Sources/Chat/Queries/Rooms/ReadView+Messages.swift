@@ -169,17 +169,57 @@ extension ReadView {
                 }
             }
         } else {
-            try access.timeline(from: lower, to: upper, reverse: reverse) { scanned in
+            try scan(access, from: lower, to: upper, reverse: reverse, filter) { scanned, hasURL in
                 var cost = 0
                 defer { rowsLeft -= cost }
                 return try take(scanned.position) {
                     let isUnwanted = scanned.header?.isHidden(ignoring: ignored) ?? false
-                    return isUnwanted ? nil : try render(scanned, filter, cost: &cost)
+                    let event = isUnwanted ? nil : try render(scanned, filter, cost: &cost)
+                    if filter.containsURL == true {
+                        // Other readers and filters may accept a file that this one rejects.
+                        cost = event == nil ? scanned.byteCount / 1_024 : 0
+                        hasURL =
+                            try event != nil || filter.permits(content: scanned.render().content)
+                    }
+                    return event
                 }
             }
         }
         found.scannedRows += settings.pageRowsMax - rowsLeft
         page = found
+    }
+
+    /// Visits the readable events. For a filter that selects files, it skips the ranges that are
+    /// known to have none, and `body` clears `hasURL` if it finds that an event has no URL.
+    private func scan(
+        _ access: RoomAccess,
+        from lower: StreamPosition,
+        to upper: StreamPosition,
+        reverse: Bool,
+        _ filter: EventFilter,
+        _ body: (RoomRows.ScannedEvent, _ hasURL: inout Bool) throws -> Bool
+    ) throws {
+        var hasURL = true
+        guard filter.containsURL == true else {
+            try access.timeline(from: lower, to: upper, reverse: reverse) { try body($0, &hasURL) }
+            return
+        }
+        let (cache, rows) = (service.caches.emptyRanges, access.rows)
+        var empty = cache.ranges(without: .files, in: rows.roomID, self)
+        try access.readable(from: lower, to: upper, reverse: reverse) { start, end in
+            try empty.scan(from: start, to: end, reverse: reverse) { gap, report in
+                var continues = true
+                try rows.timeline(from: gap.lowerBound, to: gap.upperBound, reverse: reverse) {
+                    scanned in
+                    hasURL = true
+                    continues = try body(scanned, &hasURL)
+                    report(scanned.position, hasURL)
+                    return continues
+                }
+                return continues
+            }
+        }
+        cache.keep(empty)
     }
 
     /// Returns the event if it passes the filter. An event that is rejected by type or sender is

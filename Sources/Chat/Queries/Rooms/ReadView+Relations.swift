@@ -213,7 +213,6 @@ extension ReadView {
         _ requester: Requester
     ) throws -> (roots: [EventExtras], next: StreamPosition?) {
         let rows = access.rows
-        let keys = rows.reader.keys
         let aggregation = try aggregation(access, requester)
         let ignored = try aggregation.ignored()
         var rowsLeft = settings.pageRowsMax
@@ -221,16 +220,20 @@ extension ReadView {
         var found: [EventExtras] = []
         var next: StreamPosition?
         /// Adds the thread whose latest visible event is at `latest`. Returns false to stop.
-        func take(_ root: StreamPosition, latest: StreamPosition) throws -> Bool {
+        func take(_ root: StreamPosition, latest: StreamPosition, isHit: inout Bool) throws -> Bool
+        {
             guard found.count < limit, rowsLeft > 0, bytesLeft > 0 else {
                 next = latest.next
                 return false
             }
             rowsLeft -= 1
-            guard access.visible.permits(root.raw), let event = try rows.event(at: root),
+            guard access.visible.permits(root.raw), let event = try rows.event(at: root) else {
+                return true
+            }
+            isHit =
                 try member == nil || event.sender == member
-                    || aggregation.hasParticipated(requester.userID, in: root)
-            else { return true }
+                || aggregation.hasParticipated(requester.userID, in: root)
+            guard isHit else { return true }
             // A thread whose root is from an ignored user is still listed, without the root's
             // content.
             let shown = ignored.contains(event.sender) ? event.emptied : event
@@ -244,17 +247,7 @@ extension ReadView {
         // after which the reader sees everything.
         let open = access.visible.readable.last.flatMap { $0.upperBound == .max ? $0 : nil }
         let indexStart = min(start, StreamPosition(open?.lowerBound ?? .max))
-        if indexStart < start {
-            try rows.reader.rows(
-                keys.threads(rows.room.number),
-                from: keys.thread(rows.room.number, indexStart),
-                to: keys.thread(rows.room.number, start),
-                reverse: true
-            ) { key, root in
-                guard let latest = key.u64().map({ StreamPosition($0) }) else { return false }
-                return try take(StreamPosition(root.value), latest: latest)
-            }
-        }
+        try scanThreads(in: rows, from: indexStart, to: start, of: member, take)
         guard next == nil else { return (found, next) }
         var seen: Set<EventID> = []
         try access.timeline(from: .zero, to: indexStart, reverse: true) { scanned in
@@ -272,9 +265,43 @@ extension ReadView {
                 rowsLeft -= 1
                 return true
             }
-            return try take(root.position, latest: scanned.position)
+            var isHit = true
+            return try take(root.position, latest: scanned.position, isHit: &isHit)
         }
         return (found, next)
+    }
+
+    /// Visits the thread index, newest first, and skips the ranges that are known to have no thread
+    /// of `member`. A reply moves its thread out of such a range.
+    ///
+    /// - Parameter body: Clears `isHit` if `member` took no part in the thread. Returns false to stop.
+    private func scanThreads(
+        in rows: RoomRows,
+        from lower: StreamPosition,
+        to upper: StreamPosition,
+        of member: UserID?,
+        _ body: (_ root: StreamPosition, _ latest: StreamPosition, _ isHit: inout Bool) throws ->
+            Bool
+    ) throws {
+        let (cache, keys, room) = (service.caches.emptyRanges, rows.reader.keys, rows.room.number)
+        var empty = member.flatMap { cache.ranges(without: .threads($0), in: rows.roomID, self) }
+        try empty.scan(from: lower, to: upper, reverse: true) { gap, report in
+            var continues = true
+            try rows.reader.rows(
+                keys.threads(room),
+                from: keys.thread(room, gap.lowerBound),
+                to: keys.thread(room, gap.upperBound),
+                reverse: true
+            ) { key, root in
+                guard let latest = key.u64().map({ StreamPosition($0) }) else { return false }
+                var isHit = true
+                continues = try body(StreamPosition(root.value), latest, &isHit)
+                report(latest, isHit)
+                return continues
+            }
+            return continues
+        }
+        cache.keep(empty)
     }
 
     /// Returns whether a thread has a visible event after `position`.
