@@ -119,6 +119,10 @@ async function main() {
             const timeline = client.getRoom(room).getLiveTimeline();
             while (await client.paginateEventTimeline(timeline, { backwards: true, limit: 15 }));
         },
+        joins: async (room) => void (await client.joinRoom(room)),
+        opens: (room) => until(() => client.getRoom(room)).then(() => client.getRoom(room).loadMembersIfNeeded()),
+        types: (room) => client.sendTyping(room, true, 30_000),
+        marks_read: (room) => client.setRoomReadMarkers(room, events(room).at(-1).getId(), events(room).at(-1)),
         texts: (room) => events(room).flatMap((event) => event.getContent().body ?? []),
     };
     for await (const line of readline.createInterface({ input: process.stdin })) {

@@ -188,8 +188,27 @@ async def main():
         except sdk.ClientError as problem:
             return {"uri": source.url(), "error": str(problem)}
 
+    async def joins(room):
+        await client.join_room_by_id(room)
+
+    async def opens(room):
+        await syncs.room_list_service().subscribe_to_rooms([room])
+        await keep_open(room)
+
+    async def types(room):
+        await client.get_room(room).typing_notice(True)
+
+    async def marks_read(room):
+        timeline, _ = await keep_open(room)
+        for kind in (sdk.ReceiptType.READ, sdk.ReceiptType.FULLY_READ):
+            await timeline.mark_as_read(kind)
+
+    async def is_notified(room, event):
+        handles.append(await client.notification_client(sdk.NotificationProcessSetup.MULTIPLE_PROCESSES()))
+        await handles[-1].get_notification(room, event)
+
     steps = (shows, sends, reads, token, rotates, uploads, scrolls_back, texts, stops, restarts, logout, refusal)
-    steps += (sends_file, forwards_file, deletes_file, opens_file)
+    steps += (sends_file, forwards_file, deletes_file, opens_file, joins, opens, types, marks_read, is_notified)
     steps = {step.__name__: step for step in (*steps, was_signed_out, is_verified, enables_recovery, recovers)}
     while line := await asyncio.to_thread(sys.stdin.readline):
         step, *values = json.loads(line)
