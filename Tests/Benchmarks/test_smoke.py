@@ -9,6 +9,8 @@ from xml.etree import ElementTree
 
 import pytest
 
+from harness import element_web
+from harness.element_x import sdk_environment
 from harness.load_generators import BENCHMARKS, go, run
 from harness.node import binary, free_port
 from harness.working_day import recovery_seconds
@@ -71,7 +73,6 @@ def test_logload_appends_to_three_nodes(server_programs, load_generators, contex
         "crowds",
         "provisioning",
         "operations",
-        "capacity one --profile demanding --users 12",
         "capacity one --overload 5",
         "sends three",
         "overhead",
@@ -100,7 +101,7 @@ def capacity(server_programs, load_generators, context):
     def measure(*arguments):
         report = context.scratch / "capacity.json"
         command = [sys.executable, BENCHMARKS / "capacity", *arguments, "--small", "--json", report]
-        return run(*command, MXLOAD=load_generators / "mxload"), report
+        return run(*command, MXLOAD=load_generators / "mxload", SETUPS=context.scratch / "setups"), report
 
     return measure
 
@@ -110,6 +111,26 @@ def test_capacity_compares_two_builds_and_draws_a_chart(capacity):
     assert "server CPU in the day, over one (baseline)" in output
     chart = ElementTree.fromstring(run(sys.executable, BENCHMARKS / "chart", report))
     assert len(chart.findall("{*}circle")) == 2
+
+
+def test_demanding_day_and_logins_share_one_setup(capacity):
+    output, report = capacity("one", "--profile", "demanding", "--users", "12")
+    (day,) = json.loads(report.read_text())
+    assert "saving the setup" in output
+    assert all(day["metrics"][name] > 0 for name in ("to-device messages", "push notifications", "key change p99"))
+    output, report = capacity("one", "--logins", "2", "--users", "12", "--seeds", "2")
+    (logins,) = json.loads(report.read_text())
+    assert "saving the setup" not in output
+    assert logins["metrics"]["server CPU per login"] > 0
+
+
+def test_recording_shows_the_key_requests_of_both_sdks(server_programs):
+    # These calls skip the test if an SDK is missing.
+    sdk_environment()
+    element_web.command("element_web_member.cjs")
+    output = run(sys.executable, BENCHMARKS / "record-clients", "--small")
+    for sdk in ("web", "phone"):
+        assert f"{sdk:<10}POST /v3/keys/claim" in output
 
 
 def test_working_day_loses_nothing_when_a_node_stays_down(capacity):

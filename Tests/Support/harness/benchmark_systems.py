@@ -1,14 +1,17 @@
 """The systems that `capacity` and `sends` compare. Every trial starts a new instance."""
 
 import os
+import shutil
 import subprocess
 import tempfile
+import time
 from collections import Counter
 from contextlib import contextmanager
 from dataclasses import dataclass
 from pathlib import Path
 from unittest.mock import patch
 
+from .benchmark_report import cpu
 from .checkout import ROOT
 from .cluster import Cluster
 from .context import Context
@@ -18,6 +21,10 @@ from .wire import Transport
 
 SYNAPSE = "synapse"
 _NODE_COUNTS = {"one": 1, "three": 3}
+#: The files of a node that a later instance needs.
+_DATA, _KEY = "data", "config/root.key"
+#: A node that uses at most this share of a core has finished its background work.
+_IDLE_CORES = 0.15
 
 
 @dataclass
@@ -28,6 +35,22 @@ class Instance:
     nodes: list
     urls: list
     pids: str
+
+    def await_idle(self, seconds=120):
+        """Waits until compactions and indexing have ended, but at most for `seconds`."""
+        for _ in range(2 * seconds):
+            before = [cpu(node) for node in self.nodes]
+            time.sleep(0.5)
+            if all(cpu(node) - earlier <= _IDLE_CORES / 2 for node, earlier in zip(self.nodes, before)):
+                return
+
+    def save(self, directory):
+        """Stops the nodes, and copies their data into `directory` for `System.running`."""
+        self.await_idle()
+        for node in self.nodes:
+            node.stop(300)
+        for node in self.nodes:
+            _copy_node(node.root, directory / node.root.name)
 
 
 @dataclass(frozen=True)
@@ -52,8 +75,8 @@ class System:
         return [other for other in systems if other.is_reference and other.kind in (self.kind, SYNAPSE)]
 
     @contextmanager
-    def running(self, settings, transport=Transport.PLAIN):
-        """Yields a new `Instance`. The arguments apply only to Warbler."""
+    def running(self, settings, transport=Transport.PLAIN, saved=None):
+        """Yields a new `Instance`, with a copy of the data in `saved` if given. The arguments apply only to Warbler."""
         programs = {"WARBLER_BIN": str(self.baseline.resolve())} if self.baseline else {}
         with tempfile.TemporaryDirectory(prefix="warbler-benchmark-") as scratch, patch.dict(os.environ, programs):
             context = Context(Path(scratch), True, 0)
@@ -62,7 +85,7 @@ class System:
                 if self.kind == SYNAPSE:
                     yield _start_synapse(context)
                 else:
-                    yield _start_warbler(context, _NODE_COUNTS[self.kind], settings)
+                    yield _start_warbler(context, _NODE_COUNTS[self.kind], settings, saved)
 
 
 def parse_systems(parser):
@@ -90,9 +113,25 @@ def cost_counters(nodes):
     return totals
 
 
-def _start_warbler(context, count, settings):
+def _copy_node(source, target):
+    shutil.copytree(source / _DATA, target / _DATA)
+    (target / _KEY).parent.mkdir(mode=0o700)
+    shutil.copy(source / _KEY, target / _KEY)
+
+
+def _restart_nodes(context, settings, saved):
+    for data in sorted(saved.glob(f"*/{_DATA}")):
+        _copy_node(data.parent, context.scratch / data.parent.name)
+        context.node(data.parent.name, settings=settings).launch()
+    for node in context.nodes:
+        node.wait_ready(300)
+    return context.nodes
+
+
+def _start_warbler(context, count, settings, saved):
     # By default, the leaders would spread two minutes later, in the middle of a measurement.
-    nodes = Cluster(context, count, settings | ({"testing": {"balance_seconds": 2}} if count > 1 else {})).running()
+    settings = settings | ({"testing": {"balance_seconds": 2}} if count > 1 else {})
+    nodes = _restart_nodes(context, settings, saved) if saved else Cluster(context, count, settings).running()
     eventually(
         lambda: [node.metric("warbler_partition_is_leader") for node in nodes],
         "the leaders are spread",

@@ -29,17 +29,40 @@ def recovery_seconds(intervals, wave_end, fault_start, fault_end):
     return math.inf
 
 
+def _command(program, phase, urls, users, flags):
+    words = [program, "-phases", phase, "-base", ",".join(urls), "-setup-concurrency", 32, "-day-users", users, *flags]
+    return list(map(str, words))
+
+
+def _last_phase(report):
+    """Returns the metrics, the failed checks and errors, and the series of the last phase in a report."""
+    phase = json.loads(report.read_text())["phases"][-1]
+    metrics = {metric["name"]: metric["value"] for metric in phase["metrics"]}
+    problems = {name: count for name, count in (phase["checks"] | phase["errors"]).items() if count}
+    return metrics, problems, phase.get("series")
+
+
+def save_setup(program, urls, users, *flags):
+    """Creates the users and the rooms, and writes the clients' state to the file of the flag `-day-setup`."""
+    subprocess.run(_command(program, "daysetup", urls, users, ["-seconds", "1h", *flags]), check=True)
+
+
+def measure_logins(context, program, urls, users, *flags):
+    """Measures the logins of new devices. Returns the metrics, and the failed checks and errors."""
+    report = context.scratch / "logins.json"
+    done = subprocess.run(_command(program, "newdevice", urls, users, ["-json", report, *flags]))
+    assert done.returncode in (0, 2), "mxload failed"
+    return _last_phase(report)[:2]
+
+
 class WorkingDay:
     """One `mxload` process. The constructor returns when the setup is complete and the day has started."""
 
     def __init__(self, context, program, urls, users, seconds, wave_seconds, *flags):
         self._report = context.scratch / "day.json"
-        command = [
-            program, "-phases", "day", "-base", ",".join(urls), "-json", self._report, "-setup-concurrency", 32,
-            "-day-users", users, "-seconds", f"{seconds}s", "-day-wave", f"{wave_seconds}s", *flags,
-        ]  # fmt: skip
+        flags = ["-json", self._report, "-seconds", f"{seconds}s", "-day-wave", f"{wave_seconds}s", *flags]
         self._process = subprocess.Popen(
-            list(map(str, command)), stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True
+            _command(program, "day", urls, users, flags), stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True
         )
         context.cleanup.callback(self._process.kill)
         #: Everything that `mxload` has printed.
@@ -73,7 +96,5 @@ class WorkingDay:
         """Waits for the verification. Returns the metrics, the failed checks and errors, and each interval's p99."""
         self._reader.join()
         assert self._process.wait() in (0, 2), f"mxload failed\n{self.output}"
-        phase = json.loads(self._report.read_text())["phases"][-1]
-        metrics = {metric["name"]: metric["value"] for metric in phase["metrics"]}
-        problems = {name: count for name, count in (phase["checks"] | phase["errors"]).items() if count}
-        return metrics, problems, phase["series"]["delivery p99"]
+        metrics, problems, series = _last_phase(self._report)
+        return metrics, problems, series["delivery p99"]

@@ -10,7 +10,7 @@ import (
 	"warbler/bench/kit"
 )
 
-var basic = dayProfiles["basic"]
+var basic, demanding = dayProfiles["basic"], dayProfiles["demanding"]
 
 func expectEqual(t *testing.T, got, want interface{}) {
 	t.Helper()
@@ -25,15 +25,96 @@ func TestBasicPlanIsFrozen(t *testing.T) {
 	expectEqual(t, crc32.ChecksumIEEE([]byte(fmt.Sprint(*plan))), uint32(0x3c04fdfb))
 }
 
-func TestDemandingPlanHas100RoomsPerUserAndAHallOfAtMost5000(t *testing.T) {
-	plan := planDay(dayProfiles["demanding"], 1, 5002, 1, time.Minute, time.Second, time.Second)
+func TestDemandingPlanHas100RoomsPerUser(t *testing.T) {
+	plan := planDay(demanding, 1, 5002, 1, time.Minute, time.Second, time.Second)
 	counts := map[int]int{}
 	for _, members := range plan.rooms {
 		for _, u := range members {
 			counts[u]++
 		}
 	}
-	expectEqual(t, []int{counts[0], counts[4999], counts[5000]}, []int{100, 100, 99})
+	expectEqual(t, []int{counts[0], counts[4999], counts[5000]}, []int{100, 100, 100})
+	expectEqual(t, len(plan.rooms[len(plan.rooms)-1]), 5002)
+}
+
+func TestDemandingSeedsShareTheSetupButNotTheDay(t *testing.T) {
+	a := planDay(demanding, 1, 200, 1, time.Minute, time.Second, time.Minute)
+	b := planDay(demanding, 2, 200, 1, time.Second, time.Second, time.Minute)
+	expectEqual(t, []interface{}{a.rooms, a.night}, []interface{}{b.rooms, b.night})
+	if reflect.DeepEqual(a.devices, b.devices) || a.day[0].at == b.day[0].at {
+		t.Error("the seed does not change the day")
+	}
+	changes, sessions := planChanges(b, 2, 200, time.Minute), 0
+	for _, m := range b.day {
+		if m.sharesKey {
+			sessions++
+		}
+	}
+	expectEqual(t, []int{len(b.day), len(changes.logins), len(changes.joins), 100 * sessions / len(b.day)}, []int{12000, 7, 25, 16})
+	for _, j := range changes.joins {
+		expectEqual(t, isMember(b.rooms[j.room], j.user), false)
+	}
+}
+
+// newTestDay returns a day with one room and one phone for each of three users. The last user is not a member.
+func newTestDay() (*day, *room) {
+	r := &runner{options: &options{dayProfile: "demanding", dayUsers: 5, daySurge: 1, dayInterval: time.Hour, dayWave: 1, seconds: time.Hour}}
+	d, rm := r.newDay(), &room{id: "!r"}
+	d.plan, d.rooms, d.phase, d.start = &dayPlan{}, []*room{rm}, kit.NewPhase(""), time.Now().Add(-time.Minute)
+	for i := 0; i < 3; i++ {
+		v := newDevice(&user{index: i, id: fmt.Sprint("@", i)}, true)
+		d.devices, d.devicesOf = append(d.devices, v), append(d.devicesOf, []*device{v})
+	}
+	rm.members = []*user{d.devices[0].user, d.devices[1].user}
+	return d, rm
+}
+
+func TestNewMemberMustReceiveLaterMessagesAndTheRoomKeyOnce(t *testing.T) {
+	d, rm := newTestDay()
+	j := &join{user: d.devices[2].user}
+	d.joins[rm.id] = j
+	j.at.set(never)
+	message := func(isNewSession bool) [2]int64 {
+		m := &msg{room: rm, sender: rm.members[0], id: "$", start: time.Now()}
+		d.keyRecipients(m, isNewSession)
+		messages, keys := d.undelivered(m)
+		return [2]int64{messages, keys}
+	}
+	expectEqual(t, [][2]int64{message(false), message(true)}, [][2]int64{{2, 0}, {2, 1}})
+	j.at.set(d.now())
+	expectEqual(t, [][2]int64{message(false), message(false), message(true)}, [][2]int64{{3, 1}, {3, 0}, {3, 2}})
+	expectEqual(t, []bool{d.endsGap(d.devices[0], "!r", event{Sender: "@2"}), d.endsGap(d.devices[0], "!r", event{Sender: "@1"})}, []bool{false, true})
+}
+
+func TestOnlyAnInitialTimelineMayRepeatAMessage(t *testing.T) {
+	d, _ := newTestDay()
+	var e event
+	e.Content.Mark = &mark{N: 1}
+	for _, isInitial := range []bool{false, true, false} {
+		d.handle(d.devices[0], &syncReply{timelines: []timeline{{isInitial: isInitial, events: []event{e}}}}, time.Now())
+	}
+	expectEqual(t, d.phase.Checks["delivered_twice"], int64(1))
+}
+
+func TestKeyChangeMustReachEveryDevice(t *testing.T) {
+	d, _ := newTestDay()
+	d.plan.devices = make([]plannedDevice, 3)
+	d.announce("new")
+	for i, response := range []string{"a new key", "an old key"} {
+		d.recordAnnouncements(d.devices[i], []byte(response))
+	}
+	expectEqual(t, d.missingAnnouncements(), int64(2))
+}
+
+func TestOnlyALaterReceiptExcusesAMissingPush(t *testing.T) {
+	d, rm := newTestDay()
+	for i, receipts := range [][]plannedRead{nil, {{1, time.Minute}}, {{1, 2 * time.Hour}}, nil} {
+		start := d.start.Add(time.Duration(i) * time.Second)
+		d.plan.day = append(d.plan.day, plannedMessage{receipts: receipts})
+		d.messages = append(d.messages, &msg{room: rm, id: fmt.Sprint("$", i), start: start, acked: start.Add(1)})
+	}
+	d.devices[1].pushes["$0"] = d.start.Add(time.Second)
+	expectEqual(t, d.pushArrivals(), arrivals{kit.Samples{time.Second}, 2})
 }
 
 func TestSurgeAddsMessagesOnlyInATenthOfTheDay(t *testing.T) {

@@ -4,6 +4,7 @@ package main
 // The plan depends only on its parameters, so every server receives the same load.
 
 import (
+	"math"
 	"math/rand"
 	"sort"
 	"time"
@@ -19,7 +20,7 @@ type roomClass struct {
 // dayProfile describes the rooms and the clients of an organisation.
 type dayProfile struct {
 	classes     []roomClass
-	hallMax     int // the largest size of the hall, one further room for all users; 0 for none
+	hasHall     bool // one further room contains all users
 	isEncrypted bool
 	hasPhones   bool // every second device uses sliding sync and has a pusher
 }
@@ -28,7 +29,7 @@ var dayProfiles = map[string]*dayProfile{
 	"basic": {classes: []roomClass{{2, 2, 3, 50}, {5, 20, 3, 35}, {21, 100, 1, 12}, {101, 500, 1, 3}}},
 	"demanding": {
 		classes: []roomClass{{2, 2, 20, 50}, {5, 20, 55, 35}, {21, 100, 20, 12}, {101, 500, 4, 3}},
-		hallMax: 5000, isEncrypted: true, hasPhones: true,
+		hasHall: true, isEncrypted: true, hasPhones: true,
 	},
 }
 
@@ -38,8 +39,24 @@ const (
 	hallMessageEvery  = 500
 	secondDeviceEvery = 3  // every third user has two devices
 	readersMax        = 3  // the number of recipients who send a receipt for a message
-	keyShareEvery     = 10 // on average, every tenth message starts a new encryption session
+	keyShareEvery     = 10 // in the basic profile, every tenth message on average has a room key
 )
+
+// The assumptions of the demanding profile. Rates are per message, so that -day-interval scales them.
+const (
+	messagesPerDay  = 96 // of one user: eight hours, at the usual interval of five minutes
+	messagesPerWeek = 5 * messagesPerDay
+	loginEvery      = 4 * messagesPerWeek
+	joinEvery       = messagesPerWeek
+	coldStartEvery  = 100 // in the wave, every 100th phone starts its app instead of resuming it
+	claimEvery      = 10  // every tenth pair of devices has no Olm session yet
+)
+
+// newSessionShare returns the share of messages that start a Megolm session, in a room that receives
+// the given share of a user's messages. A session ends after a week or 100 messages.
+func newSessionShare(roomShare float64) float64 {
+	return 1 / math.Min(100, 1+roomShare*messagesPerWeek)
+}
 
 // dayPlan refers to users and rooms by index. All times are offsets from the start of the day.
 type dayPlan struct {
@@ -57,7 +74,7 @@ type plannedDevice struct {
 type plannedMessage struct {
 	room, sender int
 	typing, at   time.Duration
-	sharesKey    bool
+	sharesKey    bool          // in the demanding profile: starts a Megolm session
 	receipts     []plannedRead // the first reader also loads the history of the room
 }
 
@@ -69,9 +86,13 @@ type plannedRead struct {
 // planDay plans a day of the given length in which each user sends one message per interval on
 // average. The devices connect at random times during the wave, with which the day begins.
 // From the middle of the day, the rate of messages is multiplied by surge for a tenth of the day.
+// In the demanding profile, the rooms and the night do not depend on the seed, so all seeds can share a setup.
 func planDay(profile *dayProfile, seed int64, users, surge int, interval, wave, length time.Duration) *dayPlan {
 	roomClasses := profile.classes
 	random := rand.New(rand.NewSource(seed))
+	if profile.isEncrypted {
+		random.Seed(0)
+	}
 	within := func(d time.Duration) time.Duration { return time.Duration(random.Float64() * float64(d)) }
 	plan := &dayPlan{}
 
@@ -102,26 +123,44 @@ func planDay(profile *dayProfile, seed int64, users, surge int, interval, wave, 
 	}
 
 	var hall []int
-	for u := 0; u < users && u < profile.hallMax; u++ {
+	for u := 0; u < users && profile.hasHall; u++ {
 		hall = append(hall, u)
 	}
 	if hall != nil {
 		plan.rooms = append(plan.rooms, hall)
 	}
 
+	// New sessions are evenly spaced in each class, because a few of them in large rooms dominate the cost.
+	sessionsDue := make([]float64, len(roomClasses)+1)
+	startsSession := func(class int, roomShare float64) bool {
+		whole, rest := math.Modf(sessionsDue[class] + newSessionShare(roomShare))
+		sessionsDue[class] = rest
+		return profile.isEncrypted && whole > 0
+	}
 	message := func(i int) plannedMessage {
 		if hall != nil && i%hallMessageEvery == 0 {
-			return plannedMessage{sender: hall[random.Intn(len(hall))], room: len(plan.rooms) - 1}
+			isNew := startsSession(len(roomClasses), 1.0/hallMessageEvery)
+			return plannedMessage{sender: hall[random.Intn(len(hall))], room: len(plan.rooms) - 1, sharesKey: isNew}
 		}
 		c := 0
 		for draw := random.Intn(100); draw >= roomClasses[c].percent; c++ {
 			draw -= roomClasses[c].percent
 		}
-		sender := random.Intn(users)
-		return plannedMessage{sender: sender, room: roomsOf[c][sender][random.Intn(roomClasses[c].perUser)]}
+		sender, class := random.Intn(users), roomClasses[c]
+		isNew := startsSession(c, float64(class.percent)/100/float64(class.perUser))
+		return plannedMessage{sender: sender, room: roomsOf[c][sender][random.Intn(class.perUser)], sharesKey: isNew}
 	}
 	for i := 0; i < users; i++ {
 		plan.night = append(plan.night, message(i))
+	}
+	if profile.isEncrypted {
+		random.Seed(seed)
+		for i := range plan.devices {
+			plan.devices[i].connect = within(wave)
+		}
+		for c := range sessionsDue {
+			sessionsDue[c] = random.Float64()
+		}
 	}
 	// With an interval of five minutes, a user types for 3 seconds and reads within 20 seconds.
 	typingTime, readingTime := interval/100, interval/15
@@ -132,7 +171,9 @@ func planDay(profile *dayProfile, seed int64, users, surge int, interval, wave, 
 			m.at = length/2 + m.at/10
 		}
 		m.typing = m.at - typingTime
-		m.sharesKey = random.Intn(keyShareEvery) == 0
+		if !profile.isEncrypted {
+			m.sharesKey = random.Intn(keyShareEvery) == 0
+		}
 		members := plan.rooms[m.room]
 		for _, k := range random.Perm(len(members)) {
 			if members[k] != m.sender && len(m.receipts) < readersMax {
@@ -143,4 +184,58 @@ func planDay(profile *dayProfile, seed int64, users, surge int, interval, wave, 
 	}
 	sort.SliceStable(plan.day, func(a, b int) bool { return plan.day[a].at < plan.day[b].at })
 	return plan
+}
+
+// dayChanges holds the new devices and the new members of the demanding profile.
+type dayChanges struct {
+	logins        []plannedDevice
+	joins         []plannedJoin
+	hasColdStarts bool
+}
+
+type plannedJoin struct {
+	room, user int
+	at         time.Duration
+}
+
+// planLogins plans logins in the first three quarters of the day, so that their effects fall within the day.
+func planLogins(seed int64, users, count int, length time.Duration) (logins []plannedDevice) {
+	random := rand.New(rand.NewSource(seed << 8))
+	for len(logins) < count {
+		logins = append(logins, plannedDevice{random.Intn(users), time.Duration(random.Int63n(int64(length * 3 / 4)))})
+	}
+	return logins
+}
+
+// planChanges rounds the numbers of logins and joins up, so that every day has both.
+func planChanges(plan *dayPlan, seed int64, users int, length time.Duration) *dayChanges {
+	count := func(every int) int { return (len(plan.day) + every - 1) / every }
+	changes := &dayChanges{logins: planLogins(seed, users, count(loginEvery), length), hasColdStarts: true}
+	random := rand.New(rand.NewSource(seed<<8 + 1))
+	isTaken := map[int]bool{}
+	for i := count(joinEvery); i > 0; i-- {
+		j := plannedJoin{room: -1, user: random.Intn(users), at: time.Duration(random.Int63n(int64(length * 3 / 4)))}
+		// The chance of a room is proportional to its size. No join turns a small room into a large one.
+		seats := 0
+		for room, members := range plan.rooms {
+			if size := len(members); size >= 5 && size != smallRoomMax && !isTaken[room] && !isMember(members, j.user) {
+				if seats += size; random.Intn(seats) < size {
+					j.room = room
+				}
+			}
+		}
+		if j.room >= 0 {
+			changes.joins, isTaken[j.room] = append(changes.joins, j), true
+		}
+	}
+	return changes
+}
+
+func isMember(members []int, user int) bool {
+	for _, member := range members {
+		if member == user {
+			return true
+		}
+	}
+	return false
 }

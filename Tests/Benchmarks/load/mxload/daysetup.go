@@ -14,6 +14,12 @@ import (
 // dayFilter is the filter of a typical client. It excludes nothing.
 const dayFilter = `{"room":{"state":{"lazy_load_members":true},"timeline":{"limit":20}}}`
 
+// The filters of Element Web, which the demanding profile uses.
+const (
+	webFilter        = `{"room":{"timeline":{"unread_thread_notifications":true},"state":{"lazy_load_members":true}}}`
+	webInitialFilter = `{"room":{"timeline":{"unread_thread_notifications":true,"limit":20},"state":{"lazy_load_members":true}}}`
+)
+
 // prepare runs one step of the setup on n items, and exits if any of them fails.
 func (d *day) prepare(name string, n int, step func(i int) error) {
 	began := time.Now()
@@ -25,13 +31,13 @@ func (d *day) prepare(name string, n int, step func(i int) error) {
 	fmt.Printf("setup: %d %s in %.1f s\n", n, name, time.Since(began).Seconds())
 }
 
-// setUp creates the users, devices and rooms. Afterwards every device has a sync token from the
-// previous evening, and the messages of the night are waiting for it.
+// setUp creates the setup, or restores a saved one.
 func (d *day) setUp() {
-	d.need(d.dayUsers)
-	// Logins wait for password hashes and rooms wait for the disk, so the two steps overlap well.
-	steps := []func(){d.createDevices, d.createRooms}
-	kit.Parallel(len(steps), len(steps), func(i int) { steps[i]() })
+	if d.daySetup == "" {
+		d.create()
+	} else if err := d.restore(); err != nil {
+		fatal(err)
+	}
 	d.indexes = map[string]int{}
 	for i, rm := range d.rooms {
 		d.indexes[rm.id] = i
@@ -39,68 +45,146 @@ func (d *day) setUp() {
 	for i, u := range d.pool {
 		d.indexes[u.id] = i
 	}
-	d.prepare("initial syncs", len(d.streams), func(i int) error {
-		s := d.streams[i]
-		return d.withConnection(s.user, func(c *kit.Conn) error {
-			_, _, err := s.advance(c, 0, d.reqTimeout)
-			return err
-		})
-	})
-	for _, planned := range d.plan.night {
-		d.messages = append(d.messages, d.newMsg(d.rooms[planned.room], d.pool[planned.sender], time.Time{}))
+	for _, planned := range d.changes.joins {
+		j := &join{user: d.pool[planned.user]}
+		j.at.set(never)
+		d.joins[d.rooms[planned.room].id] = j
+		for _, v := range d.devicesOf[planned.user] {
+			v.roomCount++
+		}
 	}
+}
+
+// layOut builds the devices, the rooms and the messages of the night from the plan and the users.
+func (d *day) layOut() {
+	d.devicesOf, d.backups = make([][]*device, d.dayUsers), make([]string, d.dayUsers)
+	for i, planned := range append(append([]plannedDevice{}, d.plan.devices...), d.changes.logins...) {
+		v := newDevice(d.pool[planned.user].clone(), d.profile.hasPhones && i%2 == 1)
+		v.number, v.isNew = i, i >= len(d.plan.devices)
+		v.startsCold = d.changes.hasColdStarts && !v.isNew && i%(2*coldStartEvery) == 1
+		if v.isNew {
+			v.token = ""
+			v.published.set(never)
+			v.listening.set(never)
+		}
+		if v.online.set(never); !v.isNew && !v.startsCold {
+			v.online.set(planned.connect)
+		}
+		for node := 0; node < len(d.targets) && d.profile.isEncrypted; node++ {
+			v.links = append(v.links, kit.NewMultiplexer(d.targets[node]))
+		}
+		d.devices, d.devicesOf[v.index] = append(d.devices, v), append(d.devicesOf[v.index], v)
+	}
+	for _, members := range d.plan.rooms {
+		rm := &room{}
+		for _, u := range members {
+			rm.members = append(rm.members, d.pool[u])
+			for _, v := range d.devicesOf[u] {
+				v.roomCount++
+			}
+		}
+		d.rooms = append(d.rooms, rm)
+	}
+	for _, planned := range d.plan.night {
+		d.messages = append(d.messages, d.newMsg(d.rooms[planned.room], d.devices[planned.sender].user, time.Time{}))
+	}
+}
+
+// established returns the devices of the setup. They begin with the first device of each user.
+func (d *day) established() []*device { return d.devices[:len(d.plan.devices)] }
+
+// newDevices returns the devices that log in during the day.
+func (d *day) newDevices() []*device { return d.devices[len(d.plan.devices):] }
+
+// create creates the users, devices and rooms. Afterwards every device has a sync token from the
+// previous evening, and the messages of the night are waiting for it.
+func (d *day) create() {
+	d.need(d.dayUsers)
+	d.layOut()
+	// Logins wait for password hashes and rooms wait for the disk, so the two steps overlap well.
+	steps := []func(){d.createDevices, d.createRooms}
+	if d.profile.isEncrypted {
+		// Keys come first, because a server announces them in all rooms of the user.
+		kit.Parallel(len(steps), 1, func(i int) { steps[i]() })
+	} else {
+		kit.Parallel(len(steps), len(steps), func(i int) { steps[i]() })
+	}
+	d.prepare("initial syncs", len(d.established()), func(i int) (err error) {
+		for _, s := range d.devices[i].streams {
+			if err == nil {
+				err = d.withConnection(s.user, func(c kit.Requester) error {
+					_, _, err := s.advance(c, 0, d.reqTimeout)
+					return err
+				})
+			}
+		}
+		return err
+	})
 	d.prepare("night messages", len(d.messages), func(i int) error {
-		d.messages[i].start = time.Now()
-		return d.send(d.messages[i])
+		m := d.messages[i]
+		if d.plan.night[i].sharesKey {
+			if err := d.shareKey(m, d.keyRecipients(m, true)); err != nil {
+				return err
+			}
+		}
+		m.start = time.Now()
+		return d.send(m)
 	})
 }
 
 func (d *day) createDevices() {
-	d.devices = make([]*device, len(d.plan.devices))
-	d.prepare("devices", len(d.devices), func(i int) error {
-		u := d.pool[d.plan.devices[i].user].clone()
-		v := newDevice(u, d.profile.hasPhones && i%2 == 1)
-		d.devices[i] = v
-		if i >= d.dayUsers {
-			err := d.withConnection(u, func(c *kit.Conn) error {
-				reply, err := u.login(c, d.reqTimeout)
-				if err != nil {
-					return err
-				}
-				return u.adopt(reply)
-			})
-			if err != nil {
-				return err
-			}
+	d.prepare("devices", len(d.established()), func(i int) error {
+		v := d.devices[i]
+		if err := d.createDevice(v); err != nil || !d.profile.isEncrypted {
+			return err
 		}
-		if v.isPhone {
-			return nil
+		identity := v.identity()
+		v.sign(identity, "self_signing")
+		if err := d.publishKeys(v, identity); err != nil || i >= d.dayUsers {
+			return err
 		}
-		var reply struct {
-			ID string `json:"filter_id"`
-		}
-		err := d.request(u, "POST", v3+"/user/"+url.PathEscape(u.id)+"/filter", []byte(dayFilter), &reply)
-		v.filter = reply.ID
-		return err
+		return d.enableRecovery(v)
 	})
-	d.devicesOf = make([][]*device, d.dayUsers)
-	for _, v := range d.devices {
-		d.devicesOf[v.index] = append(d.devicesOf[v.index], v)
-		if v.isPhone {
-			d.streams = append(d.streams, &stream{device: v, kind: roomListStream}, &stream{device: v, kind: encryptionStream})
-		} else {
-			d.streams = append(d.streams, &stream{device: v, kind: classicStream})
+}
+
+// createDevice logs in, unless the device is the one from the registration, and stores its filter.
+func (d *day) createDevice(v *device) error {
+	if v.number >= d.dayUsers {
+		err := d.withConnection(v.user, func(c kit.Requester) error {
+			reply, err := v.login(c, d.reqTimeout)
+			if err == nil {
+				v.token, v.device = reply.AccessToken, reply.DeviceID
+			}
+			return err
+		})
+		if err != nil {
+			return err
 		}
+	}
+	if v.isPhone {
+		return nil
+	}
+	filter := dayFilter
+	if d.profile.isEncrypted {
+		filter = webFilter
+	}
+	var reply struct {
+		ID string `json:"filter_id"`
+	}
+	err := d.request(v.user, "POST", v3+"/user/"+url.PathEscape(v.id)+"/filter", []byte(filter), &reply)
+	v.filter = reply.ID
+	return err
+}
+
+func (d *day) identify(rm *room, id string) {
+	if rm.id, rm.path = id, sendPath(id); d.profile.isEncrypted {
+		rm.path = roomPath(rm) + "/send/m.room.encrypted/"
 	}
 }
 
 func (d *day) createRooms() {
-	d.rooms = make([]*room, len(d.plan.rooms))
 	d.prepare("rooms", len(d.rooms), func(i int) error {
-		rm := &room{}
-		for _, u := range d.plan.rooms[i] {
-			rm.members = append(rm.members, d.pool[u])
-		}
+		rm := d.rooms[i]
 		settings := map[string]interface{}{"preset": "public_chat", "name": fmt.Sprint("Room ", i)}
 		if len(rm.members) == 2 {
 			settings = map[string]interface{}{"preset": "trusted_private_chat", "is_direct": true, "invite": []string{rm.members[1].id}}
@@ -112,11 +196,7 @@ func (d *day) createRooms() {
 			ID string `json:"room_id"`
 		}
 		err := d.request(rm.members[0], "POST", v3+"/createRoom", settings, &reply)
-		rm.id, rm.path = reply.ID, sendPath(reply.ID)
-		if d.profile.isEncrypted {
-			rm.path = roomPath(rm) + "/send/m.room.encrypted/"
-		}
-		d.rooms[i] = rm
+		d.identify(rm, reply.ID)
 		return err
 	})
 	// A server handles the joins of one room one at a time, so consecutive joins go to different rooms.

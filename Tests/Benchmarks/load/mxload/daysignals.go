@@ -68,10 +68,11 @@ func (d *day) recordSignals(v *device, signals []signal, at time.Time) {
 }
 
 // tally adds the first matching sighting on each device of the other members that was due to be online.
+// It omits new members, because a server need not send them receipts for earlier messages.
 func (d *day) tally(into *arrivalsBySize, source membership, sent time.Duration, matches func(sighting) bool) {
 	rm := d.rooms[source.room]
 	for _, v := range d.devicesIn(rm) {
-		if v.index == source.user || v.connect.Sub(d.start) > sent {
+		if v.index == source.user || v.online.get() > sent || d.joinedAt(v, rm) != always {
 			continue
 		}
 		// If the device already had a later receipt, the request changed nothing.
@@ -132,23 +133,27 @@ func (d *day) receiptArrivals() (result arrivalsBySize) {
 	return result
 }
 
-// pushArrivals measures the push notifications. A server may omit those for messages that the user
-// has read, so they count only in rooms in which the user neither reads nor writes.
+// pushArrivals measures the push notifications of all messages from other users. A server may omit
+// one only if the user has read that message or a later one, or has sent a later one.
 func (d *day) pushArrivals() (result arrivals) {
-	isActive := map[membership]bool{}
-	for _, m := range d.plan.day {
-		isActive[membership{m.room, m.sender}] = true
-		for _, read := range m.receipts {
-			isActive[membership{m.room, read.user}] = true
+	readUpTo := map[membership]time.Time{}
+	for i, m := range d.today() {
+		planned := d.plan.day[i]
+		for _, read := range append([]plannedRead{{user: planned.sender}}, planned.receipts...) {
+			if reader := (membership{planned.room, read.user}); read.at < d.seconds && m.acked.After(readUpTo[reader]) {
+				readUpTo[reader] = m.acked
+			}
 		}
 	}
 	for i, m := range d.today() {
-		for _, v := range d.devicesIn(m.room) {
-			if v.isPhone && m.id != "" && !isActive[membership{d.plan.day[i].room, v.index}] {
+		for _, v := range d.recipients(m) {
+			if v.isPhone && v.index != d.plan.day[i].sender {
 				v.mu.Lock()
 				at, isPushed := v.pushes[m.id]
 				v.mu.Unlock()
-				result.add(at.Sub(m.start), isPushed)
+				if isPushed || !readUpTo[membership{d.plan.day[i].room, v.index}].After(m.start) {
+					result.add(at.Sub(m.start), isPushed)
+				}
 			}
 		}
 	}
@@ -173,6 +178,7 @@ func (d *day) verifySignals() {
 	pushes.report(p, "push")
 	p.Check("receipt_undelivered", receipts.missing())
 	if d.profile.hasPhones {
+		p.Metric("push notifications", "", float64(len(pushes.latencies)), kit.Info)
 		p.Check("push_undelivered", pushes.missing)
 	}
 	// Typing is a state, and its end replaces a start that the server has not delivered yet.

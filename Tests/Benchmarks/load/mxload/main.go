@@ -53,7 +53,7 @@ type options struct {
 	idleConns   int
 	idleSeconds time.Duration
 
-	dayProfile           string
+	dayProfile, daySetup string
 	dayUsers, daySurge   int
 	dayInterval, dayWave time.Duration
 	dayFailover          bool
@@ -65,7 +65,7 @@ func flags() *options {
 	flag.StringVar(&o.base, "base", "http://127.0.0.1:8008", "homeserver base URL, or several separated by commas")
 	flag.StringVar(&o.label, "label", "server", "name of the system under test, for the report")
 	flag.StringVar(&o.jsonOut, "json", "", "write the report to this file")
-	flag.StringVar(&o.phases, "phases", "login,create,send,open,fanout,fanmax,initsync,messages", "phases to run: login create send open fanout fanmax initsync messages join idle day, or all (which omits day)")
+	flag.StringVar(&o.phases, "phases", "login,create,send,open,fanout,fanmax,initsync,messages", "phases to run: login create send open fanout fanmax initsync messages join idle daysetup day newdevice, or all (which omits the last three)")
 	flag.StringVar(&o.runID, "run", "", "run id, part of all user names (default: from the clock)")
 	flag.BoolVar(&o.insecure, "insecure", false, "accept any TLS certificate")
 	flag.StringVar(&o.sharedSecret, "shared-secret", "", "register through Synapse's admin API with this secret instead of m.login.dummy")
@@ -87,7 +87,7 @@ func flags() *options {
 	flag.IntVar(&o.fanMembers, "fan-members", 25, "members per room in fanout and fanmax")
 	flag.Float64Var(&o.fanRate, "fan-rate", 10, "msgs/s offered in fanout (open loop)")
 	flag.IntVar(&o.fanSenders, "fan-senders", 4, "closed-loop senders in fanmax")
-	flag.IntVar(&o.logins, "logins", 200, "number of logins")
+	flag.IntVar(&o.logins, "logins", 200, "number of logins in login and newdevice")
 	flag.IntVar(&o.loginC, "login-concurrency", 8, "concurrency of logins")
 	flag.IntVar(&o.creates, "creates", 40, "rooms to create")
 	flag.IntVar(&o.createC, "create-concurrency", 8, "concurrency of room creation")
@@ -106,6 +106,7 @@ func flags() *options {
 	flag.DurationVar(&o.dayInterval, "day-interval", 5*time.Minute, "average time between two messages of a user in the day phase")
 	flag.DurationVar(&o.dayWave, "day-wave", time.Minute, "time in which all devices reconnect at the start of the day phase")
 	flag.StringVar(&o.dayProfile, "day-profile", "basic", "rooms and clients of the day phase: basic or demanding")
+	flag.StringVar(&o.daySetup, "day-setup", "", "file that the daysetup phase writes, and that the day and newdevice phases read instead of a setup")
 	flag.IntVar(&o.daySurge, "day-surge", 1, "factor of the message rate for a tenth of the day phase, from its middle")
 	flag.BoolVar(&o.dayFailover, "day-failover", false, "in the day phase, repeat a failed request on the next base URL until -timeout")
 	flag.Int64Var(&o.seed, "seed", 1, "seed of the rooms and the schedule of the day phase")
@@ -165,6 +166,7 @@ func main() {
 		"login": r.phaseLogin, "create": r.phaseCreate, "send": r.phaseSend, "open": r.phaseOpen,
 		"fanout": r.phaseFanout, "fanmax": r.phaseFanmax, "initsync": r.phaseInitSync,
 		"messages": r.phaseMessages, "join": r.phaseJoin, "idle": r.phaseIdle, "day": r.phaseDay,
+		"daysetup": r.phaseDaySetup, "newdevice": r.phaseNewDevice,
 	}
 	names := strings.Split(o.phases, ",")
 	for _, n := range names {
@@ -208,21 +210,24 @@ func (r *runner) measure(name string, f func(p *kit.Phase)) {
 // (setting up, verifying) is neither in Seconds nor in the CPU figures.
 func (r *runner) timed(p *kit.Phase, f func()) { p.Timed(r.procs, f) }
 
-// need makes sure that at least n users are registered, and reports the rate if
-// it registered enough of them for a rate to mean something.
-func (r *runner) need(n int) {
+func (r *runner) newUser(index int) *user {
 	// All users have the same password. The server's list of common passwords has false positives,
 	// so one of many random passwords would occasionally be refused.
 	const password = "load generator passphrase"
+	t, name := r.targets[index%len(r.targets)], fmt.Sprintf("mx%s-%d", r.runID, index)
+	return &user{index: index, name: name, password: password, t: t, c: kit.NewConn(t)}
+}
+
+// need makes sure that at least n users are registered, and reports the rate if
+// it registered enough of them for a rate to mean something.
+func (r *runner) need(n int) {
 	from := len(r.pool)
 	if n <= from {
 		return
 	}
 	p := kit.NewPhase(fmt.Sprintf("register (%d users, %d at a time)", n-from, r.setupC))
 	for i := from; i < n; i++ {
-		t := r.targets[i%len(r.targets)]
-		name := fmt.Sprintf("mx%s-%d", r.runID, i)
-		r.pool = append(r.pool, &user{index: i, name: name, password: password, t: t, c: kit.NewConn(t)})
+		r.pool = append(r.pool, r.newUser(i))
 	}
 	// A connection for each user would leave thousands of ports in TIME_WAIT, which slows later connects.
 	connections := newConnections(r.targets, r.setupC)

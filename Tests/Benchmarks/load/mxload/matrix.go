@@ -28,10 +28,13 @@ type user struct {
 	token    string
 	t        *kit.Target
 	c        *kit.Conn // for everything but sync; used by one goroutine at a time
+
+	hidesPresence bool
+	links         []kit.Multiplexer // one for each target, in the demanding profile of the day phase
 }
 
 // call makes one JSON request on the given connection.
-func (u *user) call(c *kit.Conn, method, path string, in, out interface{}, timeout time.Duration) error {
+func (u *user) call(c kit.Requester, method, path string, in, out interface{}, timeout time.Duration) error {
 	var body []byte
 	switch v := in.(type) {
 	case nil:
@@ -126,7 +129,7 @@ func (u *user) registerShared(c *kit.Conn, timeout time.Duration, secret string)
 }
 
 // login opens a new device; the user's current token is left as it is.
-func (u *user) login(c *kit.Conn, timeout time.Duration) (*authReply, error) {
+func (u *user) login(c kit.Requester, timeout time.Duration) (*authReply, error) {
 	in := map[string]interface{}{
 		"type":       "m.login.password",
 		"identifier": map[string]string{"type": "m.id.user", "user": u.name},

@@ -252,18 +252,19 @@ func TestSteadinessComparesTheLowestWholeIntervalWithTheMean(t *testing.T) {
 func TestBothKindsOfSyncResponseAreScanned(t *testing.T) {
 	const (
 		events   = `[{"event_id":"$e","type":"t","sender":"@\u0061","content":{"org.mxload":{"run":"r","n":7}}}]`
-		gap      = `,"limited":true,"prev_batch":"p"}`
+		gap      = `,"limited":true,"initial":true,"prev_batch":"p"}`
+		lists    = `"device_lists":{"changed":["@c"],"left":["@d"]}`
 		toDevice = `"to_device":{"next_batch":"d","events":` + events + `}`
 		typing   = `{"content":{"user_ids":["@a"]},"type":"m.typing"}`
 		receipt  = `{"type":"m.receipt","content":{"$e":{"m.read":{"@b":{"ts":1}}}}}`
-		classic  = `{"next_batch":"n",` + toDevice + `,"rooms":{"join":{"!r":{"timeline":{"events":` + events + gap +
+		classic  = `{"next_batch":"n",` + lists + `,` + toDevice + `,"rooms":{"join":{"!r":{"timeline":{"events":` + events + gap +
 			`,"ephemeral":{"events":[` + typing + `,` + receipt + `]}}}}}`
-		sliding = `{"pos":"n","rooms":{"!r":{"timeline":` + events + gap + `},"extensions":{` + toDevice +
+		sliding = `{"pos":"n","rooms":{"!r":{"timeline":` + events + gap + `},"extensions":{"e2ee":{` + lists + `},` + toDevice +
 			`,"typing":{"rooms":{"!r":` + typing + `}},"receipts":{"rooms":{"!r":` + receipt + `}}}}`
 	)
 	var decoded []event
 	expectEqual(t, json.Unmarshal([]byte(events), &decoded), nil)
-	want := syncReply{"n", "d", []timeline{{"!r", "p", true, decoded}}, decoded, []signal{{"!r", "@a", ""}, {"!r", "@b", "$e"}}}
+	want := syncReply{"n", "d", []timeline{{"!r", "p", true, true, decoded}}, decoded, []signal{{"!r", "@a", ""}, {"!r", "@b", "$e"}}, []string{"@c"}}
 	for document, scan := range map[string]func(*syncReply, *kit.Scanner){classic: (*syncReply).scan, sliding: (*syncReply).scanSliding} {
 		reply, s := syncReply{}, kit.NewScanner([]byte(document))
 		scan(&reply, s)

@@ -17,11 +17,13 @@ type syncReply struct {
 	timelines          []timeline
 	toDevice           []event
 	signals            []signal
+	changedUsers       []string // those whose device keys are outdated
 }
 
 type timeline struct {
 	room, prevBatch string
 	isLimited       bool
+	isInitial       bool // a sliding sync has sent the whole room, so the events may be known
 	events          []event
 }
 
@@ -40,14 +42,16 @@ func (r *syncReply) eventsIn(room string) ([]event, bool) {
 
 // sync makes one /sync call. It returns the time at which the whole response had
 // arrived (before it was parsed) and its size.
-func (u *user) sync(c *kit.Conn, since, filter string, poll, timeout time.Duration) (*syncReply, time.Time, int, error) {
+func (u *user) sync(c kit.Requester, since, filter string, poll, timeout time.Duration) (*syncReply, time.Time, int, error) {
 	path := v3 + "/sync?" + parameter("filter", filter) + parameter("since", since)
 	return u.poll(c, "GET", path, nil, poll, timeout, (*syncReply).scan)
 }
 
+const slidingSyncPath = "/_matrix/client/unstable/org.matrix.simplified_msc3575/sync?"
+
 // slidingSync is like sync, for simplified sliding sync (MSC4186).
-func (u *user) slidingSync(c *kit.Conn, pos string, body []byte, poll, timeout time.Duration) (*syncReply, time.Time, int, error) {
-	path := "/_matrix/client/unstable/org.matrix.simplified_msc3575/sync?" + parameter("pos", pos)
+func (u *user) slidingSync(c kit.Requester, pos string, body []byte, poll, timeout time.Duration) (*syncReply, time.Time, int, error) {
+	path := slidingSyncPath + parameter("pos", pos)
 	return u.poll(c, "POST", path, body, poll, timeout, (*syncReply).scanSliding)
 }
 
@@ -59,8 +63,11 @@ func parameter(name, value string) string {
 }
 
 func (u *user) poll(
-	c *kit.Conn, method, path string, body []byte, poll, timeout time.Duration, scan func(*syncReply, *kit.Scanner),
+	c kit.Requester, method, path string, body []byte, poll, timeout time.Duration, scan func(*syncReply, *kit.Scanner),
 ) (*syncReply, time.Time, int, error) {
+	if u.hidesPresence {
+		path += "set_presence=offline&"
+	}
 	status, response, err := c.Do(method, path+"timeout="+strconv.FormatInt(poll.Milliseconds(), 10), u.token, body, poll+timeout)
 	at := time.Now()
 	if err == nil {
@@ -98,6 +105,8 @@ func (r *syncReply) scan(s *kit.Scanner) {
 			s.Member("join", func() { s.Object(room) })
 		case "to_device":
 			r.scanToDevice(s)
+		case "device_lists":
+			r.scanDeviceLists(s)
 		}
 	})
 }
@@ -107,6 +116,8 @@ func (r *syncReply) scanSliding(s *kit.Scanner) {
 		switch string(name) {
 		case "to_device":
 			r.scanToDevice(s)
+		case "e2ee":
+			s.Member("device_lists", func() { r.scanDeviceLists(s) })
 		case "typing", "receipts":
 			s.Member("rooms", func() { s.Object(func(id []byte) { r.scanSignals(s, string(id)) }) })
 		}
@@ -134,6 +145,8 @@ func (t *timeline) scan(s *kit.Scanner, eventsKey string) {
 			t.events = scanEvents(s)
 		case "limited":
 			t.isLimited = s.Bool()
+		case "initial":
+			t.isInitial = s.Bool()
 		case "prev_batch":
 			t.prevBatch = s.Text()
 		}
@@ -149,6 +162,10 @@ func (r *syncReply) scanToDevice(s *kit.Scanner) {
 			r.toDeviceNext = s.Text()
 		}
 	})
+}
+
+func (r *syncReply) scanDeviceLists(s *kit.Scanner) {
+	s.Member("changed", func() { s.Array(func() { r.changedUsers = append(r.changedUsers, s.Text()) }) })
 }
 
 // scanSignals reads an m.typing or m.receipt event.
