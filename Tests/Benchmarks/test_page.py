@@ -60,6 +60,27 @@ def test_part_replaces_only_its_own_section_and_changes_the_readmes(sends_sectio
 
 
 @pytest.mark.ci
+def test_readmes_show_the_most_users_that_met_the_limits(capsys):
+    latencies = ["delivery", "wave delivery", "hall delivery", "typing (up to 20)", "receipt (up to 20)"]
+    figures = [
+        *(f"{name} p99, ms, max" for name in latencies), "delivery p50, ms, median", "large-room messages, min",
+        "server CPU after the wave, cores, median", "busiest node CPU in the day, s, median",
+        "largest node peak PSS, MiB, max",
+    ]  # fmt: skip
+    for system, users, is_met in [("one", 900, 1), ("one", 3_000, 1), ("one", 5_000, 0), ("three", 1_500, 0)]:
+        print(f"== {system}, {users} users, seeds [1]")
+        for name in figures:
+            report_metric(name, 1)
+        report_metric("failed requests and checks, max", 0, 0)
+        report_metric("all limits met (1: yes)", is_met)
+    section = _section("capacity", capsys.readouterr().out)
+    text = page.render(page.sections(page.PAGE.read_text()) | {"capacity": section})
+    for readme in page.READMES:
+        rows = page.with_headlines(readme, readme.read_text(), text).splitlines()
+        assert [row.split(" | ")[1] for row in rows if "#working-day-capacity" in row] == ["3,000", "< 1,500"]
+
+
+@pytest.mark.ci
 @pytest.mark.parametrize("name", ["failover", "capacity", "restore", "import"])
 def test_missing_figure_is_an_error(name):
     with pytest.raises(page.UnusableResult):

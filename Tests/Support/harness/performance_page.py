@@ -37,6 +37,7 @@ _SYSTEMS = {"one": "One node", "three": "Three nodes", "synapse": "Synapse"}
 _PEERS = {"warbler-one": "one", "warbler-three": "three", "synapse-postgres": "synapse"}
 _RATE, _RATE_RATIO = "Messages per second", "Ratio to Synapse"
 _LATENCY, _LATENCY_RATIO = "Full load, p99 latency", "Synapse's p99 latency, as a multiple"
+_WITHIN_LIMITS = "All latencies within their limits"
 
 #: A row of `report_metric`. The rows of `mxload` are indented, and do not match.
 _ROW = re.compile(r"(\S.*?) +(-?[\d.]+(?:e[+-]\d+)?|nan|inf)(?:  \(at (?:most|least) .*\))?")
@@ -143,19 +144,23 @@ def _failover_table(output, _work):
 def _capacity_table(output, _work):
     columns = {}
     for heading, metrics in read_rows(output).items():
-        if summary := re.match(r"one, (\d+) users, seeds", heading):
+        if summary := re.match(r"(one|three), (\d+) users, seeds", heading):
             if metrics["failed requests and checks, max"]:
-                raise UnusableResult(f"requests or checks failed with {summary[1]} users")
-            columns[f"{int(summary[1]):,} users"] = metrics
+                raise UnusableResult(f"requests or checks failed with {summary[2]} users")
+            columns[f"{_SYSTEMS[summary[1]]}, {int(summary[2]):,} users"] = metrics
     if not columns:
         raise UnusableResult("the benchmark printed no summary")
     rows = {
+        _WITHIN_LIMITS: lambda metrics: "Yes" if metrics["all limits met (1: yes)"] else "No",
         "Delivery after the wave, median": _milliseconds("delivery p50, ms, median"),
         "Delivery after the wave, p99": _milliseconds("delivery p99, ms, max"),
         "Delivery during the wave, p99": _milliseconds("wave delivery p99, ms, max"),
+        "Delivery in the room for all users, p99": _milliseconds("hall delivery p99, ms, max"),
         "Typing in rooms of up to 20 members, p99": _milliseconds("typing (up to 20) p99, ms, max"),
-        "Cores used after the wave": _cell("server CPU after the wave, cores, median", digits=2),
-        "Peak memory": _cell("server peak PSS, MiB, max", " MiB", 2),
+        "Receipts in rooms of up to 20 members, p99": _milliseconds("receipt (up to 20) p99, ms, max"),
+        "Cores used after the wave, all nodes": _cell("server CPU after the wave, cores, median", digits=2),
+        "CPU time of the busiest node": _cell("busiest node CPU in the day, s, median", " s", 2),
+        "Peak memory of the largest node": _cell("largest node peak PSS, MiB, max", " MiB", 2),
         "Messages in rooms of over 100 members": _cell("large-room messages, min"),
     }
     return _table(columns, rows)
@@ -251,16 +256,17 @@ PARTS = {
     ),
     "capacity": Part(
         "Working-day capacity",
-        """One node serves all users. Every user is online, has eight rooms and sends a message every five minutes, with
-        typing notifications, receipts, to-device messages and history reads. The day begins with a *wave*, in which
-        all devices reconnect within a minute. No request failed. Messages in large rooms determine the p99 latency, so
-        it is imprecise with fewer than 100 of them.
+        """Every user is online, has 100 encrypted rooms and sends a message every five minutes. One room contains
+        all users. The devices make the requests of Element Web and Element X over HTTP/2, including logins, key
+        exchanges and key backups, and every second device is a phone with push notifications. The run lasts three
+        minutes. It begins with a *wave*, in which all devices reconnect within a minute. No request failed.
 
-        The scenario uses no TLS, end-to-end encryption, sliding sync or push notifications. These features, more rooms
-        per user and a shorter wave cost considerably more. To measure such a load, add `--profile demanding`.""",
+        The limits for the p99 latency are 250 ms for delivery, 1 s in the room for all users, 500 ms for typing and
+        2 s for receipts. Messages in large rooms determine the p99 latency of delivery, so it is imprecise with fewer
+        than 100 of them.""",
         _capacity_table,
-        Command("capacity one --users 2000,5000,10000 --seconds 180 --seeds 1"),
-        Command("capacity one --small"),
+        Command("capacity one three --profile demanding --users 1500,3000,5000 --seconds 180 --seeds 1"),
+        Command("capacity one --profile demanding --users 12 --small"),
     ),
     "restore": Part(
         "Restore time",
@@ -293,10 +299,12 @@ def render(texts):
     return "\n".join([_INTRODUCTION, *note, *(texts[name] for name in PARTS if name in texts)])
 
 
-#: The link to the page, and the rows that repeat its figures, for each README.
+#: For each README: the link to the page, the rows that repeat the capacity, and the rows that repeat other figures.
 READMES = {
     ROOT / "README.md": (
         "Specs/Design/Performance.md",
+        "| [Users in an encrypted working day]({page}#working-day-capacity), one node | {one} | Not measured |\n"
+        "| [Users in an encrypted working day]({page}#working-day-capacity), three nodes | {three} | Not measured |\n",
         "| [Messages per second]({page}#send-throughput), one node | {one} | {one_ratio} times as many |\n"
         "| [Messages per second]({page}#send-throughput), three nodes | {three} | {three_ratio} times as many |\n"
         "| [Delivery latency]({page}#delivery-latency) at full load, 99th percentile | {latency} "
@@ -304,6 +312,8 @@ READMES = {
     ),
     ROOT / "Specs/zh-CN/README.md": (
         "../Design/Performance.md",
+        "| [加密工作日的在线用户数]({page}#working-day-capacity)（单节点） | {one} | 未测量 |\n"
+        "| [加密工作日的在线用户数]({page}#working-day-capacity)（三个节点） | {three} | 未测量 |\n",
         "| [每秒消息数]({page}#send-throughput)（单节点） | {one} | {one_ratio} 倍 |\n"
         "| [每秒消息数]({page}#send-throughput)（三个节点） | {three} | {three_ratio} 倍 |\n"
         "| [投递延迟]({page}#delivery-latency)（满负载，P99） | {latency} | 延迟为其 1/{latency_ratio} |\n",
@@ -317,16 +327,30 @@ def _cells(section):
     return {(row[0], column): cell for row in rows for column, cell in zip(header, row)}
 
 
+def _capacity(cells, system):
+    """Returns the largest number of users with which a system has met all limits."""
+    results = {
+        int(column.split()[-2].replace(",", "")): cell == "Yes"
+        for (row, column), cell in cells.items()
+        if row == _WITHIN_LIMITS and column.startswith(system)
+    }
+    passed = [users for users, has_passed in results.items() if has_passed]
+    return f"{max(passed):,}" if passed else f"< {min(results):,}"
+
+
 def with_headlines(readme, text, page):
     """Returns `text`, the content of the file `readme`, with the headline figures of `page`."""
     sends, delivery = (_cells(sections(page)[name]) for name in ("sends", "delivery"))
     one, three = _SYSTEMS["one"], _SYSTEMS["three"]
-    link, template = READMES[readme]
+    link, capacity_template, template = READMES[readme]
     rows = template.format(
         page=link, one=sends[_RATE, one], one_ratio=sends[_RATE_RATIO, one], three=sends[_RATE, three],
         three_ratio=sends[_RATE_RATIO, three], latency=delivery[_LATENCY, one],
         latency_ratio=delivery[_LATENCY_RATIO, one],
     )  # fmt: skip
+    if section := sections(page).get("capacity"):
+        cells = _cells(section)
+        rows = capacity_template.format(page=link, one=_capacity(cells, one), three=_capacity(cells, three)) + rows
     first = _HEADLINE.search(text)
     if first is None:
         raise ValueError(f"{readme} has no table row that links to a section of {PAGE.name}")
