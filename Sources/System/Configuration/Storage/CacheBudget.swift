@@ -15,15 +15,15 @@ package struct CacheBudget: Sendable, Equatable {
         fileprivate var percent: Int {
             switch self {
             // This is the only cache with an entry for each room of each user.
-            case .unreadCounts: 26
+            case .unreadCounts: 24
             case .stateBlocks: 13
             case .deviceKeys: 4
-            case .accounts: 12
+            case .accounts: 14
+            case .lastResponses: 12
             case .rooms: 9
-            case .lastResponses: 8
-            case .events: 6
-            case .searchBlocks, .initialSyncs: 4
-            case .history: 3
+            case .events: 5
+            case .initialSyncs: 4
+            case .searchBlocks, .history: 2
             case .sessions, .pushRooms, .defaultNotifications, .filters: 2
             case .pushEvents, .roomSortKeys, .roomAccess: 1
             }
