@@ -7,7 +7,6 @@ final class DecryptedCaches: Sendable {
     let filters: FilterCache
     let unread: UnreadCounter
     let directory: DirectoryCache
-    let users = UserDirectoryCache()
     let tails: RoomTailCache
     let initialSyncRooms: InitialSyncRoomCache
     let histories: RoomHistoryCache
@@ -47,7 +46,6 @@ final class DecryptedCaches: Sendable {
         filters.removeAll()
         unread.removeAll()
         directory.removeAll()
-        users.removeAll()
         tails.removeAll()
         initialSyncRooms.removeAll()
         histories.removeAll()

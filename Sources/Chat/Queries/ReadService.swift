@@ -134,11 +134,9 @@ package final class ReadService: Sendable {
         feed.observe { [weak caches] change in
             switch change {
             case .keysDestroyed, .partitionReplaced: caches?.removeAll()
-            case .profile(let userID), .deactivated(let userID): caches?.users.invalidate(userID)
-            default: break
+            default: caches?.directory.handle(change)
             }
         }
-        feed.observe { [weak caches] in caches?.directory.handle($0) }
         if let presence {
             feed.observe { [weak presence] change in
                 switch change {

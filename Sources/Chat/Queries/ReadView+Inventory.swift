@@ -36,7 +36,7 @@ extension ReadView {
 
     /// Returns the display names of the users in the user directory, which caches them.
     package func displayNames() throws -> [UserID: String] {
-        try service.caches.users.users(service).compactMapValues(\.profile.displayName)
+        try service.directoryUsers().compactMapValues(\.profile.displayName)
     }
 
     /// Returns all rooms, in no particular order.

@@ -53,6 +53,6 @@ extension ReadService {
     /// partition that is out of service. Deactivated accounts do not count.
     package func mayHaveExternalAccounts() throws -> Bool {
         try view().store.withheld.contains(where: accountPartitions.contains)
-            || caches.users.users(self).values.contains(where: \.isExternal)
+            || directoryUsers().values.contains(where: \.isExternal)
     }
 }

@@ -18,7 +18,7 @@ extension ReadView {
         try mappingErrors {
             let limit = max(1, min(limit ?? Self.resultsDefault, Self.resultsMax))
             let query = SearchQuery(term)
-            let found = try service.caches.users.users(service).values.compactMap { entry in
+            let found = try service.directoryUsers().values.compactMap { entry in
                 entry.rank(of: query).map { (rank: $0, entry: entry) }
             }
             .filter { isVisible($0.entry.userID) }
@@ -49,7 +49,7 @@ extension ReadView {
         try mappingErrors {
             let members = Set(try rooms.flatMap { try room($0)?.currentMembers() ?? [] })
             let query = SearchQuery(term)
-            return try service.caches.users.users(service).values
+            return try service.directoryUsers().values
                 .filter { members.contains($0.userID) }
                 .compactMap { entry in entry.rank(of: query).map { (rank: $0, entry: entry) } }
                 .sorted { ($0.rank, $0.entry.userID) < ($1.rank, $1.entry.userID) }

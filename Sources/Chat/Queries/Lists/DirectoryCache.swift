@@ -10,6 +10,7 @@ final class DirectoryCache: Sendable {
     private static let entriesMax = 500_000
 
     let accounts = FeedIndex<UserID, ListedAccount>(max: entriesMax)
+    let users = FeedIndex<UserID, UserDirectoryEntry>(max: entriesMax)
     let groupsByUser = FeedIndex<UserID, [UserGroupRow]>(max: entriesMax)
     let rooms = FeedIndex<RoomID, Void>(max: entriesMax)
     let publishedRooms = FeedIndex<RoomID, Void>(max: entriesMax)
@@ -32,7 +33,9 @@ final class DirectoryCache: Sendable {
 
     func handle(_ change: Change) {
         switch change {
-        case .profile(let user), .deactivated(let user): accounts.invalidate(user)
+        case .profile(let user), .deactivated(let user):
+            accounts.invalidate(user)
+            users.invalidate(user)
         case .groups: groupsByUser.removeAll()
         case .roomListing(let room):
             rooms.invalidate(room)
@@ -43,6 +46,7 @@ final class DirectoryCache: Sendable {
 
     func removeAll() {
         accounts.removeAll()
+        users.removeAll()
         groupsByUser.removeAll()
         rooms.removeAll()
         publishedRooms.removeAll()

@@ -22,19 +22,35 @@ package struct ListedAccount: Sendable, Equatable {
 extension ReadView {
     /// Returns all accounts in no particular order. Some may be newer than this view.
     package func listedAccounts() throws -> [ListedAccount] {
-        let entries = try service.caches.directory.accounts.entries(service) { user, view in
+        Array(
+            try service.caches.directory.accounts.accountEntries(service, ListedAccount.init).values
+        )
+    }
+}
+
+extension FeedIndex where ID == UserID {
+    /// Returns the current entries of an index of accounts.
+    ///
+    /// - Parameter entry: Returns the entry of an account, or nil to omit the account.
+    func accountEntries(
+        _ service: ReadService,
+        _ entry: (AccountView) throws -> Entry?
+    ) throws -> [UserID: Entry] {
+        try entries(service) { user, view in
             // This node may apply a regional account before the entry that assigns its partition.
             for partition in [view.store.partition(of: user)] + view.served
             where !view.store.withheld.contains(partition) {
                 guard let row = try view.reader(partition).account(user) else { continue }
-                return ListedAccount(AccountView(user, row, view))
+                return try entry(AccountView(user, row, view))
             }
             return nil
         } load: { view in
-            let pairs = try view.accounts().map { ($0.userID, ListedAccount($0)) }
-            return Dictionary(pairs) { first, _ in first }
+            var entries: [UserID: Entry] = [:]
+            for account in try view.accounts() where entries[account.userID] == nil {
+                entries[account.userID] = try entry(account)
+            }
+            return entries
         }
-        return Array(entries.values)
     }
 }
 
