@@ -41,6 +41,7 @@ final class IndexedCache<Key: Hashable & Sendable, Value: Sendable>: Sendable {
         if let known, lastChange <= known.index { return known.value }
         guard view.eventLoopBudget == nil else { throw WouldBlock() }
         guard let loaded = try load(known) else { return nil }
+        guard !view.predatesReplacement else { return loaded.value }
         state.withLock { state in
             guard state.epoch == epoch, state.entries.find(key)?.index ?? .zero <= loaded.index
             else { return }

@@ -171,7 +171,10 @@ package final class ReadService: Sendable {
 
     /// Returns a view of the local rows without a read barrier. Use it for syncs, or after a
     /// barrier.
-    func view() -> ReadView { ReadView(service: self, store: makeStoreView()) }
+    func view() -> ReadView {
+        let replacementCount = feed.replacementCount
+        return ReadView(service: self, store: makeStoreView(), replacementCount: replacementCount)
+    }
 
     /// Returns a view of the local rows without a read barrier, for callers that follow the change
     /// feed and read again after each change.

@@ -9,7 +9,9 @@ import Projections
 /// view, which `ReadService.latest` creates after the read barrier.
 package struct ReadView: Sendable {
     let service: ReadService
-    let store: StoreView
+    var store: StoreView
+    /// The value of `ChangeFeed.replacementCount` before `store` was opened.
+    let replacementCount: UInt64
     /// Limits the unread counts of a request that covers all of one user's rooms.
     var unreadPool: UnreadBudget.Pool?
     /// Limits the work of a sync pass that runs on an event loop.
@@ -22,6 +24,10 @@ package struct ReadView: Sendable {
     var settings: ReadSettings { service.settings }
     var decryptor: EventDecryptor { service.renderer.decryptor }
     var served: [PartitionID] { store.served }
+
+    /// Whether a partition has been replaced since this view was opened. Values from such a view must
+    /// not be cached. Check this after reading a cache's epoch, which covers later replacements.
+    var predatesReplacement: Bool { replacementCount != service.feed.replacementCount }
 
     func reader(_ partition: PartitionID) -> StateReader { store.reader(partition) }
     func home(of id: some ByteStringRepresentable) -> StateReader { store.home(of: id) }

@@ -161,6 +161,23 @@ struct InitialSyncRoomCacheTests {
         }
     }
 
+    @Test("A view that was opened before a partition was replaced caches no copy")
+    func viewBeforeReplacement() throws {
+        let world = SyncWorld()
+        world.room(room, by: alice)
+        for _ in 0..<20 { world.send(room, alice, "hello") }
+        let partition = world.map.partition(of: room)
+        let applied = try #require(world.feed.published(partition))
+        world.onMakeView = { [feed = world.feed] in
+            feed.publish([.partitionReplaced(partition)], partition: partition, applied: applied)
+        }
+        _ = try world.cost(of: .classic(filter: nil), by: alice)
+        world.onMakeView = nil
+        let next = try world.cost(of: .classic(filter: nil), by: alice)
+        // Only the sync that makes the copy reads the timeline.
+        #expect(try next.rows >= world.cost(of: .classic(filter: nil), by: alice).rows + 20)
+    }
+
     @Test(
         "Cached initial syncs equal uncached ones and need fewer than half the reads",
         arguments: 0..<6

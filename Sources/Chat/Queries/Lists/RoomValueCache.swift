@@ -41,6 +41,7 @@ final class RoomValueCache<Value: Sendable>: Sendable {
             value: try view.rows(of: roomID).flatMap(load),
             index: view.applied(view.store.partition(of: roomID))
         )
+        guard !view.predatesReplacement else { return loaded.value }
         let bytes = 96 + roomID.raw.utf8.count + (loaded.value.map(cost) ?? 0)
         state.withLock {
             // If the cache was emptied in the meantime, the value may contain erased text.

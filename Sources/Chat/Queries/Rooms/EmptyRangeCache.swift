@@ -54,6 +54,7 @@ final class EmptyRangeCache: Sendable {
             redaction: changes.lastRedaction,
             epoch: epoch.load(ordering: .sequentiallyConsistent)
         )
+        guard !view.predatesReplacement else { return nil }
         return EmptyRanges(
             key: key,
             entry: entries.withLock { $0.find(key) } ?? Entry(),

@@ -18,6 +18,7 @@ extension ReadView {
         else { return try rows(of: roomID) }
         let cache = service.caches.initialSyncRooms
         let known = cache.find(roomID)
+        guard !predatesReplacement else { return try rows(of: roomID) }
         guard let room = try known.room?.room ?? reader.room(roomID) else { return nil }
         var rows = RoomRows(roomID, room, reader, service.renderer)
         let copy: InitialSyncRoom

@@ -477,7 +477,8 @@ extension ReadService {
     }
 
     private func peek() -> ReadView {
-        var view = ReadView(service: self, store: view().store.withoutRows())
+        var view = self.view()
+        view.store = view.store.withoutRows()
         view.eventLoopBudget = EventLoopBudget()
         return view
     }
