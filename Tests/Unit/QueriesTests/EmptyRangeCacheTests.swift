@@ -1,3 +1,4 @@
+import ChangeFeeds
 import Homeserver
 import MatrixModel
 import Primitives
@@ -66,13 +67,15 @@ struct EmptyRangeCacheTests {
     }
 
     @Test(
-        "Cached scans equal the scans of a restarted node after random changes",
+        "Cached scans equal the scans of a restarted node after random changes and snapshots",
         arguments: [1, 2] as [UInt64]
     )
     func randomChanges(seed: UInt64) async throws {
         var random = SeededGenerator(seed: seed)
         var roots = [world.send(room, alice, "root")]
         var replies = [reply(to: roots[0], by: alice)]
+        // This node receives all changes through snapshots.
+        let (follower, followerFeed) = world.restarted()
         for step in 0...50 {
             world.clock.withLock { $0 = $0.adding(milliseconds: 1) }
             let root = roots[Int.random(in: roots.indices, using: &random)]
@@ -93,9 +96,13 @@ struct EmptyRangeCacheTests {
             if step == 50 {
                 world.destroyKey(of: alice)
                 world.service.clearDecryptedCaches()
+                follower.clearDecryptedCaches()
             }
             let cached = try hits(await world.latest)
             #expect(try cached == hits(world.restarted().0.localView()), "step \(step)")
+            guard step.isMultiple(of: 5) else { continue }
+            world.installSnapshots(in: followerFeed)
+            #expect(try cached == hits(follower.localView()), "snapshot at step \(step)")
         }
     }
 }
