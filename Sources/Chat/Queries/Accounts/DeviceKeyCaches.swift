@@ -2,8 +2,8 @@ import ChangeFeeds
 import MatrixModel
 import Primitives
 
-/// The caches of what every member of a room reads after one member's devices or membership have
-/// changed.
+/// The caches of public keys and device list changes. Every member of a room reads them after one
+/// member's devices or membership have changed.
 struct DeviceKeyCaches: Sendable {
     /// The keys of active accounts, as their owners see them. Device names are decrypted content.
     let publicKeys: IndexedCache<UserID, PublicKeys>

@@ -3,7 +3,7 @@ package import MatrixModel
 import MatrixRules
 import Projections
 
-/// A test of whether users share a joined room with one user.
+/// A lookup of the users who share a joined room with one user.
 ///
 /// The users of one request are usually the members of one room. Once that room is known, each of
 /// them costs one read instead of a scan of their rooms.

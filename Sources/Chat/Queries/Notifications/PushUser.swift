@@ -39,7 +39,7 @@ package struct PushNotification: Sendable {
     /// Whether the event invites the user.
     package let isInvitation: Bool
     let thread: EventID?
-    /// Whether the holder knows that `ReadView.isUnread` would return true.
+    /// Whether `ReadView.isUnread` is known to return true, so that the call can be skipped.
     package var isKnownUnread = false
 
     init(_ event: RenderedEvent, _ outcome: PushOutcome, to userID: UserID, in rows: RoomRows) {
