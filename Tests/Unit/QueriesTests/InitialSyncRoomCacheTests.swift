@@ -164,18 +164,21 @@ struct InitialSyncRoomCacheTests {
     @Test("A view that was opened before a partition was replaced caches no copy")
     func viewBeforeReplacement() throws {
         let world = SyncWorld()
-        world.room(room, by: alice)
-        for _ in 0..<20 { world.send(room, alice, "hello") }
         let partition = world.map.partition(of: room)
+        // A sync subscribes again whenever the partition of its account is replaced.
+        let users = (0..<16).map { UserID(trusted: "@u\($0):t") }
+        let user = try #require(users.first { world.map.partition(of: $0) != partition })
+        world.room(room, by: user)
+        for _ in 0..<20 { world.send(room, user, "hello") }
         let applied = try #require(world.feed.published(partition))
         world.onMakeView = { [feed = world.feed] in
             feed.publish([.partitionReplaced(partition)], partition: partition, applied: applied)
         }
-        _ = try world.cost(of: .classic(filter: nil), by: alice)
+        _ = try world.cost(of: .classic(filter: nil), by: user)
         world.onMakeView = nil
-        let next = try world.cost(of: .classic(filter: nil), by: alice)
+        let next = try world.cost(of: .classic(filter: nil), by: user)
         // Only the sync that makes the copy reads the timeline.
-        #expect(try next.rows >= world.cost(of: .classic(filter: nil), by: alice).rows + 20)
+        #expect(try next.rows >= world.cost(of: .classic(filter: nil), by: user).rows + 20)
     }
 
     @Test(
