@@ -117,6 +117,8 @@ struct FileIndexTests {
         world.redact(room, alice, world.send(room, alice, "photo"))
         let unsent = upload(4)
         world.redact(room, bob, world.send(room, bob, "typo"))
+        for text in ["one", "two", "three"] { world.send(room, alice, text) }
+        world.redact(room, alice, world.send(room, alice, "typo"))
         let ofBot = upload(5)
         world.append(world.draft(room, alice, "m.room.encrypted", "{}"), to: room)
         world.redact(room, alice, world.send(room, alice, "typo"))

@@ -3,6 +3,7 @@ import MatrixModel
 import MatrixRules
 import Primitives
 import Projections
+import Sync
 import Synchronization
 
 /// What the uploader of a file sent at about the time of the upload.
@@ -20,6 +21,8 @@ struct UploadContext: Sendable {
 extension FileReferences {
     /// The longest time between an upload and its message.
     private static let sendingMilliseconds: UInt64 = 600_000
+    /// The number of the uploader's messages without a file that separate an upload from later ones.
+    private static let textsMax = 3
 
     /// Returns the context of a file whose messages the index may have missed, or nil for other files.
     func uploadContext() throws -> UploadContext? {
@@ -57,6 +60,7 @@ extension FileReferences {
         let period = time.subtracting(milliseconds: margin)...time.adding(milliseconds: margin)
         let use = FileMention(mediaID: id.text, use: .attachment)
         var encrypted: FileReferrer?
+        var textCount = 0
         func examine(_ event: RoomRows.ScannedEvent) throws -> Bool {
             guard let header = event.header, header.timelineTime.map(period.contains) == true
             else { return false }
@@ -65,14 +69,21 @@ extension FileReferences {
             }
             let isRedacted = header.relationStatus?.isRedacted == true
             if !header.hasType("m.room.encrypted") {
-                if isRedacted { context.hasLostMessage = true }
+                if isRedacted {
+                    context.hasLostMessage = true
+                } else if !header.isState, header.isSent(by: uploader),
+                    try view.mediaIDs(in: event.renderUncached().members).isEmpty
+                {
+                    textCount += 1
+                }
             } else if event.position >= middle, !isRedacted, encrypted == nil {
                 encrypted = .message(rows.roomID, event.position)
             }
-            return true
+            return textCount < Self.textsMax
         }
         // A client can send the message before the upload is complete.
         try rows.timeline(from: .zero, to: middle, reverse: true, examine)
+        textCount = 0
         try rows.timeline(from: middle, to: end, reverse: false, examine)
         if let encrypted { context.encrypted.append(encrypted) }
     }
