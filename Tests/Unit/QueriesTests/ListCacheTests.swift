@@ -156,6 +156,8 @@ struct ListCacheTests {
     func groupsDuringOutage() throws {
         let world = SyncWorld()
         world.user(alice)
+        let staff = AccountKindSet(userID: alice, kind: .staff)
+        world.apply([.accountKindSet(staff)], in: world.map.partition(of: alice))
         let group = UserGroupRow(id: UserGroupID(trusted: "g"), name: "Team")
         let changes: [GroupChanged] = [.group(group), .member(group.id, alice, isMember: true)]
         world.apply(changes.map(Fact.groupChanged), in: .control)
