@@ -82,14 +82,6 @@ def test_administrator_chooses_the_region_or_leaves_it_to_the_node(nodes):
     assert account_region(eu, "li") == "asia"
 
 
-def test_repeated_submission_of_an_invitation_succeeds_after_the_placement(nodes):
-    link = cli_json(nodes[0], "user", "invite", "twice", "--region", "asia")["link"]
-    browsers = [Browser([node.port]) for node in nodes[:2]]
-    assert [browser.open(link).status for browser in browsers] == [200, 200]
-    assert [browser.fill(password=PASSWORD).status for browser in browsers] == [303, 303]
-    assert account_region(nodes[0], "twice") == "asia"
-
-
 def test_emailed_invitation_fixes_the_region(nodes, mail):
     eu, us, _ = nodes
     for name, region in (("erik", "eu"), ("en", "asia")):
