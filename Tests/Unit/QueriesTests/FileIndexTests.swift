@@ -107,12 +107,16 @@ struct FileIndexTests {
 
     @Test("A file whose message ended before the search is restricted, and other files stay open")
     func lostMessages() async throws {
-        let expired = upload(2)
-        let position = world.nextPosition(of: room)
-        world.send(room, alice, "photo")
-        let expiry = EventsExpired(roomID: room, positions: [position], end: position.next)
-        world.apply([.eventsExpired(expiry)], in: world.map.partition(of: room))
-        world.send(room, bob, "thanks")
+        var expired: [MediaID] = []
+        for (number, id) in [(2, room), (7, "!new:t")] as [(UInt8, RoomID)] {
+            expired.append(upload(number))
+            if id != room { world.room(id, by: alice) }
+            let position = world.nextPosition(of: id)
+            world.send(id, alice, "photo")
+            let expiry = EventsExpired(roomID: id, positions: [position], end: position.next)
+            world.apply([.eventsExpired(expiry)], in: world.map.partition(of: id))
+            world.send(id, alice, "later")
+        }
         let deleted = upload(3)
         world.redact(room, alice, world.send(room, alice, "photo"))
         let unsent = upload(4)
@@ -126,8 +130,7 @@ struct FileIndexTests {
         let new = upload(6)
         world.redact(room, alice, world.send(room, alice, "typo"))
 
-        #expect(try await readers(of: expired) == [alice])
-        #expect(try await readers(of: deleted) == [alice])
+        for lost in expired + [deleted] { #expect(try await readers(of: lost) == [alice]) }
         #expect(try await readers(of: ofBot) == [alice, bob])
         for open in [unsent, new] { #expect(try await readers(of: open).count == 3) }
         let forward = (

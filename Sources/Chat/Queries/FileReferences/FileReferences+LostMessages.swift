@@ -12,7 +12,7 @@ import Synchronization
 /// sender and its time connect it to its file. This can be a coincidence, so it restricts downloads,
 /// but never removes a file.
 struct UploadContext: Sendable {
-    /// Whether an unencrypted message of that time is gone.
+    /// Whether the uploader may have sent the file in a message that was deleted or has expired.
     var hasLostMessage = false
     /// The next encrypted message in each room. Some bots do not encrypt the files of such messages.
     var encrypted: [FileReferrer] = []
@@ -49,15 +49,16 @@ extension FileReferences {
     ) throws {
         let end = view.end(of: rows)
         let middle = try rows.boundary(of: time, before: end)
-        if try middle < rows.reader.head(rows.room)?.expiredEnd ?? .zero,
-            try rows.reader.state("m.room.encryption", "", in: rows.room, at: middle) == nil,
-            try rows.memberships(of: uploader).last(where: { $0.position < middle.raw })?.value
-                == .join
-        {
-            context.hasLostMessage = true
-        }
         let margin = Self.sendingMilliseconds
         let period = time.subtracting(milliseconds: margin)...time.adding(milliseconds: margin)
+        if try middle < rows.reader.head(rows.room)?.expiredEnd ?? .zero {
+            let last = try rows.boundary(of: period.upperBound, before: end)
+            let changes = try rows.memberships(of: uploader).filter { $0.position < last.raw }
+            let first = changes.lastIndex { $0.position < middle.raw } ?? 0
+            if changes[first...].contains(where: { $0.value == .join }) {
+                context.hasLostMessage = true
+            }
+        }
         let use = FileMention(mediaID: id.text, use: .attachment)
         var encrypted: FileReferrer?
         var textCount = 0
